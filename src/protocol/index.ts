@@ -71,6 +71,7 @@ export {
   readRecords,
   walkRecords,
 } from './batches/records.ts'
+export { hasOnlyTombstones } from './batches/tombstones.ts'
 export { crc32 } from './checksums/crc32.ts'
 export { crc32c } from './checksums/crc32c.ts'
 export { FrameCheck, takesChecksum } from './checksums/frame-checksum.ts'

@@ -24,6 +24,8 @@ import { SeenKeys } from './seen-keys.ts'
 export type Contents = Map<Offset, RecordContent | CorruptBatchError>
 
 const readBytes = 256 * 1024
+/** A round's tombstones are one large batch, of which a read of `readBytes` would get only one. */
+const loadBytes = 1024 * 1024
 /** For a wanted record that has no other within `nearOffsets`. */
 const singleReadBytes = 4096
 const nearOffsets = 64
@@ -65,17 +67,18 @@ export class ScheduleLog {
   /** Passes the committed records up to the last stable offset to `apply`, each once. It may leave out a tombstone that deletes nothing. */
   async readSettled(apply: (key: Buffer, record: KafkaRecord) => void): Promise<void> {
     const endOffset = this.#replica.lastStableOffset
+    const maxBytes = this.#seenKeys === undefined ? readBytes : loadBytes
     while (this.#settledOffset < endOffset) {
-      const range = { fetchOffset: this.#settledOffset, endOffset, maxBytes: readBytes, withAborted: true }
+      const range = { fetchOffset: this.#settledOffset, endOffset, maxBytes, withAborted: true }
       this.#settledOffset = await this.#read(range, async (batch) => {
-        for (const cursor = new RecordCursor(batch, await this.#open(batch)); cursor.next(); ) {
-          // A topic may have had records without a key before it became a schedule topic.
-          if (cursor.keyBytes < 0 || this.#seenKeys?.matters(cursor) === false) continue
+        if (this.#pace.isSpent) await this.#pace.nextTurn()
+        const recordBytes = await this.#open(batch)
+        if (this.#seenKeys?.passesOver(recordBytes)) return
+        for (const cursor = new RecordCursor(batch, recordBytes); nextToApply(cursor, this.#seenKeys); ) {
           const { key, value, headers } = cursor.content()
           apply(key!, { offset: cursor.offset, timestamp: cursor.timestamp, key, value, headers })
           if (this.#pace.isSpent) await this.#pace.nextTurn()
         }
-        if (this.#pace.isSpent) await this.#pace.nextTurn()
       })
     }
     if (this.#replica.isEndKnown && this.#settledOffset >= this.#replica.lastStableOffset) this.#seenKeys = undefined
@@ -205,4 +208,13 @@ export class ScheduleLog {
   #requireLed(): void {
     if (!this.isLed) throw new DeliveryError('This broker no longer leads the partition')
   }
+}
+
+/** A function of its own, because V8 optimizes this loop sooner than one in an async function. */
+function nextToApply(cursor: RecordCursor, seenKeys: SeenKeys | undefined): boolean {
+  while (cursor.next()) {
+    // A topic may have had records without a key before it became a schedule topic.
+    if (cursor.keyBytes >= 0 && seenKeys?.matters(cursor) !== false) return true
+  }
+  return false
 }

@@ -1,4 +1,4 @@
-import type { RecordCursor } from '../protocol/index.ts'
+import { hasOnlyTombstones, type RecordCursor } from '../protocol/index.ts'
 
 const bitCount = 2 ** 20
 
@@ -9,19 +9,30 @@ const bitCount = 2 ** 20
 export class SeenKeys {
   #bits: Uint8Array | undefined
 
-  /** Call for each record, in order. False only for a tombstone that deletes nothing. */
-  matters(record: RecordCursor): boolean {
-    if (record.hasValue) this.#bits ??= new Uint8Array(bitCount / 8)
-    if (this.#bits === undefined) return false
-    const bit = hashOfKey(record) & (bitCount - 1)
-    if (record.hasValue) this.#bits[bit >> 3]! |= 1 << (bit & 7)
-    return (this.#bits[bit >> 3]! & (1 << (bit & 7))) !== 0
+  /** True if no record of a batch `matters`. That is the usual batch after compaction, and this is the cheaper test. */
+  passesOver(recordBytes: Buffer): boolean {
+    return hasOnlyTombstones(recordBytes, this.#isUnseen)
+  }
+
+  /** Call for each record of the other batches, in order. False only for a tombstone that deletes nothing. */
+  matters({ hasValue, bytes, keyStart, keyBytes }: RecordCursor): boolean {
+    if (!hasValue) return !this.#isUnseen(bytes, keyStart, keyBytes)
+    const bit = bitOfKey(bytes, keyStart, keyBytes)
+    this.#bits ??= new Uint8Array(bitCount / 8)
+    this.#bits[bit >> 3]! |= 1 << (bit & 7)
+    return true
+  }
+
+  readonly #isUnseen = (bytes: Buffer, keyStart: number, keyBytes: number): boolean => {
+    if (this.#bits === undefined) return true
+    const bit = bitOfKey(bytes, keyStart, keyBytes)
+    return (this.#bits[bit >> 3]! & (1 << (bit & 7))) === 0
   }
 }
 
 /** FNV-1a. A collision costs only time. */
-function hashOfKey({ bytes, keyStart, keyBytes }: RecordCursor): number {
-  let hash = 0x811c9dc5
+function bitOfKey(bytes: Buffer, keyStart: number, keyBytes: number): number {
+  let hash = 0x811c9dc5 | 0
   for (let at = keyStart; at < keyStart + keyBytes; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193)
-  return hash ^ (hash >>> 15)
+  return (hash ^ (hash >>> 15)) & (bitCount - 1)
 }
