@@ -25,7 +25,7 @@ function project(name: string, include: string[], isolate = true): TestProjectIn
   const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
   // Vite's module runner reads every import through a getter, which costs a simulation a quarter of its time.
   // It also translates the sources in every run, while Node's own loader finds them in the compile cache.
-  const needsVite = !hasAwaitUsing || /^(system|long|.*-mocking)$/.test(name)
+  const needsVite = !hasAwaitUsing || /^(system|.*-mocking)$/.test(name)
   const experimental = needsVite ? {} : { viteModuleRunner: false, nodeLoader: false }
   return { test: { name, include, isolate, setupFiles, globalSetup, tags, experimental, pool: 'forks', ...patience } }
 }
