@@ -237,7 +237,7 @@ export function topicValuesOf(overrides: TopicOverrides, inherited: ReadonlyMap<
 
 /** A new replica of a tiered topic copies about one segment, and local retention frees whole ones. */
 const maxTieredSegmentBytes = 128 * 1024 * 1024
-/** A new scheduler replays the delivered jobs in the dirty part of its log, and skips their tombstones in the clean part. */
+/** A new scheduler reads every delivered job whose tombstone is in the dirty part of its log. */
 const scheduleDirtyRatio = 0.1
 
 /** `overrides` over `inherited`, both valid texts by topic key. */

@@ -155,6 +155,8 @@ export interface PartitionLog {
   readonly highWatermark: Offset
   /** LSO: the start of the first transaction without a marker below the high watermark, at most the high watermark. Exclusive. */
   readonly lastStableOffset: Offset
+  /** End offset of the last compaction; exclusive. */
+  readonly cleanedOffset: Offset
   /** Leader epoch of the last batch, -1 when there never was one. */
   readonly latestEpoch: LeaderEpoch
   readonly sizeBytes: number

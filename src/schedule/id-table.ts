@@ -17,7 +17,7 @@ const none = -1
 const scratch = new Int32Array(words)
 
 export function idOf(key: Uint8Array): RecordId {
-  fingerprint(key)
+  fingerprint(key, 0, key.length)
   return textOf(scratch, 0)
 }
 
@@ -43,9 +43,9 @@ export class IdTable {
     return this.#size
   }
 
-  /** Undefined for an unknown id. */
-  find(key: Uint8Array): number | undefined {
-    fingerprint(key)
+  /** The key is `bytes` from `start` to `end`. Undefined for an unknown id. */
+  find(bytes: Uint8Array, start = 0, end = bytes.length): number | undefined {
+    fingerprint(bytes, start, end)
     const cells = this.#shards[shardOf(scratch, 0)]!
     for (let cell = homeOf(scratch[1]!, cells); cells[cell] !== none; cell = nextCell(cell, cells)) {
       if (cells[cell + 1] === scratch[1] && this.#matches(cells[cell]!)) return cells[cell]
@@ -54,8 +54,8 @@ export class IdTable {
   }
 
   /** The slot of an id. A new id gets one, and `size` grows. */
-  findOrAdd(key: Uint8Array): number {
-    return this.find(key) ?? this.#addScratch()
+  findOrAdd(bytes: Uint8Array, start = 0, end = bytes.length): number {
+    return this.find(bytes, start, end) ?? this.#addScratch()
   }
 
   remove(slot: number): void {
@@ -151,15 +151,15 @@ function textOf(fingerprints: Int32Array, slot: number): RecordId {
 }
 
 /** Fills `scratch`. Each byte passes through all four words, and each step can be undone, so no state is lost. */
-function fingerprint(key: Uint8Array): void {
+function fingerprint(source: Uint8Array, start: number, end: number): void {
   let a = 0x243f6a88
-  let b = key.length
+  let b = end - start
   let c = 0x13198a2e
   let d = 0x03707344
   // The steps beyond the key spread its last bytes.
-  for (let at = 0; at < key.length + 8; at += 4) {
+  for (let at = start; at < end + 8; at += 4) {
     let bytes = 0
-    for (let i = Math.min(at + 4, key.length) - 1; i >= at; i--) bytes = (bytes << 8) | key[i]!
+    for (let i = Math.min(at + 4, end) - 1; i >= at; i--) bytes = (bytes << 8) | source[i]!
     a = mix((a + d) ^ bytes, 0x85ebca6b)
     b = mix(b + a, 0xc2b2ae35)
     c = mix(c + b, 0x27d4eb2f)

@@ -18,6 +18,7 @@ import {
 import type { Partition } from '../replication/index.ts'
 import { DeliveryError } from './delivery-error.ts'
 import { idOf, type RecordId } from './id-table.ts'
+import { LaterTombstones } from './later-tombstones.ts'
 import { SeenKeys } from './seen-keys.ts'
 
 /** Records by offset. One in a damaged batch has the error instead. */
@@ -64,24 +65,29 @@ export class ScheduleLog {
     return this.#settledOffset
   }
 
-  /** Passes the committed records up to the last stable offset to `apply`, each once. It may leave out a tombstone that deletes nothing. */
+  /**
+   * Passes the committed records up to the last stable offset to `apply`, each once. It may leave out a record that a tombstone
+   * below that offset deletes, and a tombstone that deletes nothing.
+   */
   async readSettled(apply: (key: Buffer, record: KafkaRecord) => void): Promise<void> {
-    const endOffset = this.#replica.lastStableOffset
-    const maxBytes = this.#seenKeys === undefined ? readBytes : loadBytes
+    const { lastStableOffset: endOffset, isEndKnown } = this.#replica
+    const isLoading = this.#seenKeys !== undefined
+    const maxBytes = isLoading ? loadBytes : readBytes
+    const tombstones = isLoading ? await this.#readUncleanedTombstones(endOffset) : undefined
     while (this.#settledOffset < endOffset) {
       const range = { fetchOffset: this.#settledOffset, endOffset, maxBytes, withAborted: true }
       this.#settledOffset = await this.#read(range, async (batch) => {
         if (this.#pace.isSpent) await this.#pace.nextTurn()
         const recordBytes = await this.#open(batch)
         if (this.#seenKeys?.passesOver(recordBytes)) return
-        for (const cursor = new RecordCursor(batch, recordBytes); nextToApply(cursor, this.#seenKeys); ) {
+        for (const cursor = new RecordCursor(batch, recordBytes); nextToApply(cursor, tombstones, this.#seenKeys); ) {
           const { key, value, headers } = cursor.content()
           apply(key!, { offset: cursor.offset, timestamp: cursor.timestamp, key, value, headers })
           if (this.#pace.isSpent) await this.#pace.nextTurn()
         }
       })
     }
-    if (this.#replica.isEndKnown && this.#settledOffset >= this.#replica.lastStableOffset) this.#seenKeys = undefined
+    if (isEndKnown) this.#seenKeys = undefined
     for (const [id, offset] of this.#unsettled) {
       if (offset >= this.#settledOffset) break
       this.#unsettled.delete(id)
@@ -140,6 +146,22 @@ export class ScheduleLog {
       const result = this.#replica.appendNow(buildBatch({ records }))
       if (!result.ok) throw new DeliveryError('The schedule topic refuses the times of declared jobs', result)
     }
+  }
+
+  async #readUncleanedTombstones(endOffset: Offset): Promise<LaterTombstones> {
+    const tombstones = new LaterTombstones()
+    let fetchOffset = Math.max(this.#settledOffset, this.#replica.log.cleanedOffset)
+    while (fetchOffset < endOffset && !tombstones.isFull) {
+      fetchOffset = await this.#read(
+        { fetchOffset, endOffset, maxBytes: loadBytes, withAborted: true },
+        async (batch) => {
+          if (this.#pace.isSpent) await this.#pace.nextTurn()
+          // Every delivery is a transaction. The other batches are mostly new records, which would be unpacked twice.
+          if (batch.isTransactional) tombstones.addAll(new RecordCursor(batch, await this.#open(batch)))
+        },
+      )
+    }
+    return tombstones
   }
 
   async #scan(endOffset: Offset, isPaced: boolean): Promise<void> {
@@ -211,10 +233,15 @@ export class ScheduleLog {
 }
 
 /** A function of its own, because V8 optimizes this loop sooner than one in an async function. */
-function nextToApply(cursor: RecordCursor, seenKeys: SeenKeys | undefined): boolean {
+function nextToApply(
+  cursor: RecordCursor,
+  tombstones: LaterTombstones | undefined,
+  seenKeys: SeenKeys | undefined,
+): boolean {
   while (cursor.next()) {
     // A topic may have had records without a key before it became a schedule topic.
-    if (cursor.keyBytes >= 0 && seenKeys?.matters(cursor) !== false) return true
+    if (cursor.keyBytes < 0 || tombstones?.deletes(cursor)) continue
+    if (seenKeys?.matters(cursor) !== false) return true
   }
   return false
 }

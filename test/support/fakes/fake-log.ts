@@ -31,6 +31,7 @@ export class FakeLog implements PartitionLog {
   logEndOffset: Offset = 0
   flushedOffset: Offset = 0
   highWatermark: Offset = 0
+  readonly cleanedOffset: Offset = 0
   latestEpoch = -1 as LeaderEpoch
   acksWaitForFlush = true
   isOnline = true
