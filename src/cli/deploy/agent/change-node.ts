@@ -168,6 +168,7 @@ async function findLoss(host: LocalHost, { nodeId, waitMs }: Change, before: Pro
   let furthest: ProbeResult | undefined
   for (let count = 1; before.failedAt !== 'login'; count++) {
     const after = await host.probe(nodeId)
+    if (after.failedAt === undefined && after.warning !== undefined) host.say(`warning: ${after.warning}`)
     if (!isWorse(before, after)) break
     // A node that cannot lead is soon fenced, which would hide the cause.
     if (furthest === undefined || isWorse(after, furthest)) furthest = after

@@ -8,7 +8,7 @@ export type ProbeStep = (typeof probeSteps)[number]
 
 export type ProbeResult =
   | { readonly failedAt: ProbeStep; readonly reason: string }
-  | { readonly failedAt?: undefined; readonly reason?: undefined }
+  | { readonly failedAt?: undefined; readonly reason?: undefined; readonly warning?: string }
 
 /** A node before release 0.11 has one sentence for the three ways in which partitions depend on it. */
 type Code = HealthCode | 'partitions-depend'

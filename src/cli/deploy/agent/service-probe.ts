@@ -8,12 +8,16 @@ import {
   describeConfigs,
   electLeaders,
   Fetcher,
+  RequestRefusedError,
   TopicWriter,
 } from '../../../client/index.ts'
+import { ErrorCode } from '../../../protocol/index.ts'
 import type { ProbeResult, ProbeStep } from './decisions.ts'
 
-/** Large enough to fail under a size limit that was meant in other units. */
+/** A size limit below this may have been meant in other units, and gets a warning. */
 const recordBytes = 1024
+/** A node that refuses even this size counts as taking no writes. */
+const smallRecordBytes = 64
 
 /** Never rejects. Its connections are new, as those of an application that starts. */
 export async function probeService(connect: () => Promise<Cluster>, nodeId: number): Promise<ProbeResult> {
@@ -27,11 +31,11 @@ export async function probeService(connect: () => Promise<Cluster>, nodeId: numb
     step = 'create'
     topic = await topicLedBy(cluster, nodeId)
     step = 'write'
-    const offset = await write(cluster, topic)
+    const { offset, ...remarks } = await writeWithinLimit(cluster, topic)
     await checkLeader(cluster, topic, nodeId)
     step = 'read'
     await read(cluster, topic, offset)
-    return {}
+    return remarks
   } catch (error) {
     return { failedAt: step, reason: messageOf(error) }
   } finally {
@@ -65,10 +69,20 @@ async function topicLedBy(cluster: Cluster, nodeId: number): Promise<string> {
   return name
 }
 
-async function write(cluster: Cluster, topic: string): Promise<number> {
+async function writeWithinLimit(cluster: Cluster, topic: string): Promise<{ offset: number; warning?: string }> {
+  try {
+    return { offset: await write(cluster, topic, recordBytes) }
+  } catch (error) {
+    if (!(error instanceof RequestRefusedError && error.errorCode === ErrorCode.MESSAGE_TOO_LARGE)) throw error
+    const warning = `the node refuses a record of ${recordBytes} bytes. Check message.max.bytes, which counts bytes`
+    return { offset: await write(cluster, topic, smallRecordBytes), warning }
+  }
+}
+
+async function write(cluster: Cluster, topic: string, valueBytes: number): Promise<number> {
   const writer = await TopicWriter.open(cluster, { topic })
   // With a key, because topics may be compacted by default.
-  writer.add({ timestamp: Date.now(), key: Buffer.from('probe'), value: randomBytes(recordBytes) })
+  writer.add({ timestamp: Date.now(), key: Buffer.from('probe'), value: randomBytes(valueBytes) })
   await writer.flush()
   return writer.produced[0]!.lastOffset
 }
