@@ -1,5 +1,8 @@
 /** Runs shell commands on hosts. */
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { link } from 'node:fs/promises'
+import { createServer } from 'node:net'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -47,6 +50,7 @@ export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Rem
   /** ssh takes the first value of a setting. So it shows ours, which come last, only if the user has set none. */
   async function sharingOptions(host: string, name: string): Promise<string[]> {
     if (folder === undefined || !socketFolder.test(folder.path)) return []
+    await checkSocket(join(folder.path, `${name}.test`))
     const files =
       sshConfig === undefined ? [join(homedir(), '.ssh/config'), '/etc/ssh/ssh_config'] : [resolve(sshConfig)]
     const ours = ['controlmaster auto', `controlpath ${join(folder.path, name)}`]
@@ -68,6 +72,13 @@ export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Rem
     },
     close: async () => await folder?.remove(),
   }
+}
+
+/** ssh listens on a socket and makes a hard link to it. It exits if the file system refuses either, so this throws first. */
+async function checkSocket(path: string): Promise<void> {
+  const server = createServer()
+  await once(server.listen(path), 'listening')
+  await link(path, `${path}.link`).finally(() => server.close())
 }
 
 /** Runs every command on this machine. */
