@@ -73,7 +73,10 @@ inspect() {
   result mounts findmnt --raw --noheadings --output TARGET
 }
 
-is_empty() { [ -z "$(find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found 2>/dev/null | head -1)" ]; }
+# A minimal system has no find.
+names_in() { ls -A "$1/" 2>/dev/null; }
+is_empty() { ! names_in "$1" | grep -qvx 'lost+found'; }
+first_partition() { names_in "$1" | grep -vx __cluster_metadata-0 | grep -E -m 1 '.-[0-9]+$'; }
 is_ours() { [ "$(stat -L -c %U "$1")" = rookery ]; }
 each_directory() { printf '%s\n' "$directories" | while IFS= read -r directory; do "$1" "$directory"; done; }
 describe_directory() {
@@ -81,7 +84,7 @@ describe_directory() {
   result "meta:$name" cat "$1/meta.properties"
   result "real:$name" readlink -m "$1"
   is_empty "$1" || is_ours "$1" || result "foreign:$name" echo yes
-  result "partitions:$name" find "$1/" -mindepth 1 -maxdepth 1 -regex '.*-[0-9]+' ! -name __cluster_metadata-0 -print -quit
+  result "partitions:$name" first_partition "$1"
 }
 listening() { awk '$4 == "0A" { print $2 }' "/proc/net/$1"; }
 # Needs peers. getent exits with 2 if it finds no address.
