@@ -61,13 +61,24 @@ export async function readArchive(path: string): Promise<Archive> {
  * Packs an unpacked archive again, without the files that were added to it. Those may be a cluster's keys or a broker's
  * data, and every user of a machine can read an installed release. The stream fails if tar does.
  */
-export function repack(root: string): Readable {
-  return Readable.from(outputOfTar(root))
+export function repack(root: string, say: (text: string) => void = () => undefined): Readable {
+  return Readable.from(outputOfTar(root, say))
+}
+
+/** People prune these, and the artifact stores of pipelines drop hidden files. */
+const prunable = /^node_modules\/|\.map$/
+
+function namesToPack(root: string, say: (text: string) => void): string[] {
+  const listed = readFileSync(join(root, listFile), 'utf8').split(/\r?\n/).filter(Boolean)
+  const has = (name: string) => existsSync(join(root, name))
+  const pruned = new Set(listed.filter((name) => prunable.test(name) && !has(name) && has(name.split('/')[0]!)))
+  if (pruned.size > 0) say(`Warning: ${root} lacks ${pruned.size} of the archive's files, such as ${[...pruned][0]}`)
+  return listed.filter((name) => !pruned.has(name))
 }
 
 /** tar writes a valid archive even when it cannot read a file, so only its exit code shows that the file is missing. */
-async function* outputOfTar(root: string): AsyncGenerator<Buffer> {
-  const names = readFileSync(join(root, listFile), 'utf8').split('\n').filter(Boolean)
+async function* outputOfTar(root: string, say: (text: string) => void): AsyncGenerator<Buffer> {
+  const names = namesToPack(root, say)
   const tar = spawn('tar', ['-czf', '-', '--no-recursion', '--null', '-T', '-'], { cwd: dirname(root) })
   tar.stdin.on('error', () => undefined) // the exit code tells why it has stopped reading
   tar.stdin.end(names.map((name) => `${basename(root)}/${name}\0`).join(''))
@@ -101,7 +112,7 @@ export async function ownArchives(wanted: readonly string[], say: (text: string)
   const root = packageRoot()
   if (existsSync(join(root, releaseFile))) {
     const release = parseRelease(readFileSync(join(root, releaseFile), 'utf8'))
-    return release === undefined ? [] : [{ release, open: () => repack(root) }]
+    return release === undefined ? [] : [{ release, open: () => repack(root, say) }]
   }
   const script = join(root, 'scripts/package.ts')
   const flags = architectures.flatMap((each) => (wanted.includes(each) ? ['--arch', each] : []))

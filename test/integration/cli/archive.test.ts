@@ -28,6 +28,22 @@ test('a deploy from an unpacked archive leaves out the keys and the data that we
   expect((await readArchive(path)).release).toEqual(release)
 })
 
+test('a deploy from an unpacked archive warns of pruned source maps and dependencies, and goes on', async () => {
+  await using folder = await temporaryFolder()
+  const [root, path] = [join(folder.path, 'rookery'), join(folder.path, 'again.tgz')]
+  await writeFiles(root, Object.fromEntries(own.map((name) => [name, name])))
+  await writeFiles(root, { 'files.txt': [...own, 'dist/file.map', 'node_modules/.package-lock.json'].join('\n') })
+  const said: string[] = []
+
+  await pipeline(
+    repack(root, (text) => said.push(text)),
+    createWriteStream(path),
+  )
+
+  expect((await runProgram('tar', ['-tzf', path])).stdout.match(/(?<=^rookery\/).+/gm)).toEqual(own)
+  expect(said).toEqual([`Warning: ${root} lacks 2 of the archive's files, such as dist/file.map`])
+})
+
 /** A host that runs `command` in place of every command that it gets. */
 const hostsThatRun = (command: string) =>
   new Hosts({ run: (host, _command, stdin) => localRemote.run(host, command, stdin) }, () => {})
