@@ -16,11 +16,15 @@ interface Findings {
 export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: ClusterView | undefined): Findings {
   const installed = targets.filter(({ host }) => host.installed.settings !== '')
   const distinct = (find: (target: Target) => string[]) => [...new Set(installed.flatMap(find))]
-  const deletions = distinct((target) => deletionsOf(target, cluster))
+  const deletions = distinct(({ host, machine }) =>
+    deletionsOf(settingsOf(host.installed.settings), settingsOf(machine.settings), cluster),
+  )
   const doubts = distinct((target) => folderDoubts(wanted, target))
   const authority = authorityFindings(wanted, installed)
   const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add --allow-deletion`
-  const isRefused = doubts.length > 0 && deletions.length > 0 && wanted.allowsDeletion !== true
+  const mayBeUnmeant =
+    doubts.length > 0 && installed.some((target) => isOlder(wanted, target) || deletesByOmission(target, cluster))
+  const isRefused = mayBeUnmeant && deletions.length > 0 && wanted.allowsDeletion !== true
   return {
     refusals: [
       ...(isRefused ? [[...doubts, ...deletions, remedy].join('\n')] : []),
@@ -36,6 +40,16 @@ export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: Cl
       ...targets.flatMap((target) => emptyPartitionsOf(target, cluster)),
     ],
   }
+}
+
+function isOlder({ history }: Wanted, { host: { note } }: Target): boolean {
+  return history !== undefined && note !== undefined && hasMissed(history, note)
+}
+
+/** A machine's own lines win over the shared ones. So a lost file can cause only the deletions that come from absent keys. */
+function deletesByOmission({ machine, host }: Target, cluster: ClusterView | undefined): boolean {
+  const settings = settingsOf(machine.settings)
+  return deletionsOf(new Map([...settingsOf(host.installed.settings), ...settings]), settings, cluster).length > 0
 }
 
 /** The reasons to think that the operator has not meant this host's changes. */
@@ -58,8 +72,9 @@ function folderDoubts({ history, lacksSharedSettings }: Wanted, { machine, host 
   return doubts
 }
 
-function returningSecretsOf({ history }: Wanted, { machine, host: { note, installed } }: Target): string[] {
-  if (history === undefined || note === undefined || !hasMissed(history, note)) return []
+function returningSecretsOf(wanted: Wanted, target: Target): string[] {
+  if (!isOlder(wanted, target)) return []
+  const [{ machine }, { installed }] = [target, target.host]
   const keys = changedKeys(settingsOf(installed.settings), settingsOf(machine.settings)).filter(namesSecret)
   const names = [
     ...keys.map(shownKey),
@@ -109,9 +124,9 @@ const limits: readonly Limit[] = [
 
 export const retentionKeys: readonly string[] = ['cleanup.policy', ...limits.flatMap(({ topicKey }) => topicKey ?? [])]
 
-function deletionsOf({ machine, host }: Target, cluster: ClusterView | undefined): string[] {
-  const effective = (text: string): Settings => new Map([...settingsOf(text), ...(cluster?.dynamicSettings ?? [])])
-  const [before, after] = [effective(host.installed.settings), effective(machine.settings)]
+function deletionsOf(present: Settings, next: Settings, cluster: ClusterView | undefined): string[] {
+  const effective = (own: Settings): Settings => new Map([...own, ...(cluster?.dynamicSettings ?? [])])
+  const [before, after] = [effective(present), effective(next)]
   const sentence = (effect: string, topicKey?: string): string[] => {
     if (topicKey === undefined) return [`This change ${effect}`]
     const names = cluster?.topics?.flatMap(({ name, ownKeys }) => (ownKeys.includes(topicKey) ? [] : name))

@@ -62,6 +62,16 @@ describe('a change that deletes records', () => {
     expect(remarks(wanted, hostsWith(long, { ...note, hasSharedSettings: false }))).toMatch(/^This change/)
   })
 
+  test.each([
+    ['num.partitions=3', 'log.retention.hours=24', false],
+    [long, 'log.retention.ms=86400000', false],
+    ['log.retention.ms=-1', 'log.retention.hours=24', true],
+  ])('without cluster.properties, from %j to %j, is refused only for the absent key', (before, after, isRefused) => {
+    const text = remarks(wantedWith(after, { lacksSharedSettings: true }), hostsWith(before, null))
+    expect(text).toContain('deletes records after 1 day')
+    expect(text.startsWith('refused')).toBe(isRefused)
+  })
+
   test('passes from a read-only folder, and on the hosts of release 0.10', () => {
     for (const noted of [{ ...note, place: older.history.place, isInFolder: false }, null])
       expect(remarks(wantedWith('', older), hostsWith(long, noted))).toMatch(/^This change/)
