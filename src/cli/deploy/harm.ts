@@ -204,7 +204,7 @@ function closedWaysOf({ machine, host }: Target): string[] {
 }
 
 /** True if no CA that the host trusts has issued both its present and its new certificate. */
-function changesIssuer({ machine, host: { installed } }: Target): boolean {
+function changesIssuer({ machine, host: { installed } }: Pick<Target, 'machine' | 'host'>): boolean {
   const chains = [installed.certificate, machine.keyAndCertificate] as const
   return (
     !haveSameCertificates(...chains) &&
@@ -214,7 +214,7 @@ function changesIssuer({ machine, host: { installed } }: Target): boolean {
   )
 }
 
-export function changesAuthority(target: Target): boolean {
+export function changesAuthority(target: Pick<Target, 'machine' | 'host'>): boolean {
   const { machine, host } = target
   return (
     host.node === 'ready' &&

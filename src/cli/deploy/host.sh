@@ -49,6 +49,10 @@ check_lock() {
 begin_step() { exec 8>>$step_lock; flock 8; check_lock; }
 
 drop_ins() { for file in $(property DropInPaths); do cat "$file"; echo; done; }
+inspect_certificates() {
+  result authorities cat "$home/ca.pem"
+  result certificate certificates_of "$home/node.pem"
+}
 inspect() {
   result clock date +%s
   result architecture uname -m
@@ -58,8 +62,7 @@ inspect() {
   result commandPath readlink -e $link
   result settings cat "$home/node.properties"
   result unit cat "$unit_path"
-  result authorities cat "$home/ca.pem"
-  result certificate certificates_of "$home/node.pem"
+  inspect_certificates
   for name in settings unit authorities certificate note; do result "deployed-$name" cat "$root/deployed/$name"; done
   [ -e "$root/deployed/unit" ] || result commandVersion rookery --version
   result dropIns drop_ins

@@ -158,6 +158,8 @@ interface BrokerView {
   readonly replicas: number
   /** The partitions that have no other replica. */
   readonly onlyCopies?: readonly string[]
+  /** The files of a skipped machine. They are read only during a change of the CA. */
+  readonly certificates?: { readonly authorities: string; readonly certificate: string }
 }
 
 /** The files that a step installs on one host. */

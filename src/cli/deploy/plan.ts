@@ -45,7 +45,7 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
   const logins = planLoginChange(ordered)
   const harm = findHarm(wanted, targets, cluster)
   if ((logins !== undefined || targets.some(changesAuthority)) && refusals.length === 0)
-    refusals.push(...bystanderRefusals(wanted, targets, cluster))
+    refusals.push(...bystanderRefusals(wanted, targets, cluster, logins !== undefined))
   refusals.push(...clockRefusals(targets), ...clusterRefusals(wanted, targets, cluster), ...harm.refusals)
   if (refusals.length > 0) return { refusals }
   const steps = [...fileSteps(ordered), ...nodeSteps(logins?.joining ?? ordered)]
@@ -288,13 +288,23 @@ function bystanderRefusals(
   { removed, allowsLockOut }: Wanted,
   targets: readonly Target[],
   cluster: ClusterView | undefined,
+  changesLogin: boolean,
 ): string[] {
   const handled = [...targets.map(({ machine }) => machine), ...removed].map(({ nodeId }) => nodeId)
   const others = cluster?.brokers.filter(({ id, address }) => address !== null && !handled.includes(id)) ?? []
+  const lockedOut = others.filter(
+    ({ certificates: own }) =>
+      changesLogin ||
+      own === undefined ||
+      !targets.every(
+        ({ machine }) =>
+          isTrustedBy(machine.keyAndCertificate, own.authorities) && isTrustedBy(own.certificate, machine.authorities),
+      ),
+  )
   const remedy = 'Deploy to it too, stop it first, or add --allow-lock-out'
   return allowsLockOut
     ? []
-    : others.map(({ id }) => `The nodes' new password or CA would lock out node ${id}, which runs. ${remedy}`)
+    : lockedOut.map(({ id }) => `The nodes' new password or CA would lock out node ${id}, which runs. ${remedy}`)
 }
 
 function clockRefusals(targets: readonly Target[]): string[] {

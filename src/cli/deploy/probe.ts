@@ -2,7 +2,7 @@
 import { ConfigError, parseConfig } from '../../config/index.ts'
 import { type Archive, parseRelease } from './archive.ts'
 import { parseNote } from './folder-history.ts'
-import { retentionKeys } from './harm.ts'
+import { changesAuthority, retentionKeys } from './harm.ts'
 import type { Results } from './host-calls.ts'
 import { programOf } from './host-script.ts'
 import { HostError, type Hosts } from './hosts.ts'
@@ -42,7 +42,11 @@ export async function probe(hosts: Hosts, { wanted, asksCluster, archivesFor }: 
     states.flatMap((each) => (each.fault === undefined && each.node === node ? each.host : []))
   // A silent node may serve, with its health checks on another port.
   const running = [...having('ready'), ...having('silent').slice(0, 1)]
-  const cluster = asksCluster ? await viewFromAny(hosts, running) : undefined
+  const view = asksCluster ? await viewFromAny(hosts, running) : undefined
+  const mayLockOut = states.some(
+    (host, index) => host.fault === undefined && changesAuthority({ host, machine: machines[index]! }),
+  )
+  const cluster = view && mayLockOut ? await withSkippedCertificates(hosts, wanted, view) : view
   // A machine that has left the cluster is no longer ours to log in to.
   const leaving = wanted.removed.filter(
     ({ nodeId, host }) =>
@@ -50,6 +54,22 @@ export async function probe(hosts: Hosts, { wanted, asksCluster, archivesFor }: 
   )
   const releases = archives.map(({ release }) => release)
   return { states: [...states, ...(await inspectAll(leaving))], cluster, releases }
+}
+
+/** Only its own files show whether a skipped node that runs would be locked out. Reading them needs no lock. */
+export async function withSkippedCertificates(
+  hosts: Pick<Hosts, 'call'>,
+  { machines, skipped }: ProbeOptions['wanted'],
+  view: ClusterView,
+): Promise<ClusterView> {
+  const brokers = view.brokers.map(async (broker) => {
+    const host = machines.find(({ nodeId }) => nodeId === broker.id)?.host
+    if (host === undefined || broker.address === null || !skipped.includes(host)) return broker
+    const result = await hosts.call(host, ['inspect_certificates']).catch(unreachableHost(host))
+    if ('fault' in result) return broker
+    return { ...broker, certificates: { authorities: result('authorities'), certificate: result('certificate') } }
+  })
+  return { ...view, brokers: await Promise.all(brokers) }
 }
 
 function unreachableHost(host: string): (error: unknown) => UnreachableHost {

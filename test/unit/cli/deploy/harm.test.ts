@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { HostError } from '../../../../src/cli/deploy/hosts.ts'
 import type { ClusterView, DeployNote, HostState, Wanted } from '../../../../src/cli/deploy/model.ts'
 import { planDeploy } from '../../../../src/cli/deploy/plan.ts'
+import { withSkippedCertificates } from '../../../../src/cli/deploy/probe.ts'
 import { certificates } from './certificates.ts'
 import { bare, healthy, outline, release, running, wantedWith, withB, withoutB } from './hosts.ts'
 
@@ -138,4 +140,26 @@ test.each([
   ['allow.everyone.if.no.acl.found=true', 'without ACLs lose their access'],
 ])('an older folder without %s gets a warning', (before, words) => {
   expect(remarks(wantedWith('', older), hostsWith(before))).toContain(words)
+})
+
+test('a change of the CA may skip a running node if its files show that it stays in the cluster', async () => {
+  const { authority, otherAuthority, node } = certificates
+  const both = otherAuthority + authority
+  const wanted = wantedWith('', { skipped: ['c'] })
+  const hosts = running.map((host) => {
+    const files = { ...host.installed, authorities: both }
+    return { ...host, installed: files, deployed: files }
+  })
+  const beside = async (files?: Record<string, string>) => {
+    const call = async (host: string) => {
+      expect(host).toBe('c')
+      if (files === undefined) throw new HostError(host, 'Connection refused')
+      return (name: string) => files[name] ?? ''
+    }
+    return outline(wanted, hosts, await withSkippedCertificates({ call }, wanted, healthy))
+  }
+  expect(await beside({ authorities: both, certificate: node })).toBe('certificates b, certificates a')
+  expect(await beside({ authorities: both, certificate: otherAuthority })).toMatch(/lock out node 3/)
+  expect(await beside({ authorities: otherAuthority, certificate: node })).toMatch(/lock out node 3/)
+  expect(await beside()).toMatch(/lock out node 3/)
 })
