@@ -7,6 +7,7 @@ import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
+import { viewDoubt } from './view-doubt.ts'
 
 export interface FollowerOptions {
   readonly source: Cluster
@@ -236,7 +237,7 @@ export class Follower {
     })
     if (stopped.length === 0) return points
     const epochs = stopped.map((each) => source.leaderEpochOf(each))
-    const doubt = await source.tryConfirmView([...new Set(stopped.map(({ topic }) => topic))])
+    const doubt = await viewDoubt(source, [...new Set(stopped.map(({ topic }) => topic))])
     for (const [index, each] of stopped.entries()) {
       if (doubt === undefined && source.leaderEpochOf(each) === epochs[index]) continue
       const name = partitionName(each)

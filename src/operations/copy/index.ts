@@ -103,3 +103,4 @@ export {
   sourceIdOf,
   weakeningsOf,
 } from './target-topics.ts'
+export { isInStepWithQuorum, viewDoubt } from './view-doubt.ts'

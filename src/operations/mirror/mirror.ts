@@ -15,6 +15,7 @@ import {
   ensureTopics,
   Follower,
   inheritedKeys,
+  isInStepWithQuorum,
   isTransient,
   lacksFittingSettings,
   MirrorError,
@@ -27,6 +28,7 @@ import {
   promotionFence,
   setTopicSettings,
   TargetLog,
+  viewDoubt,
 } from '../copy/index.ts'
 import { adviceFor } from './advice.ts'
 import { conflictOf } from './conflicts.ts'
@@ -81,7 +83,7 @@ export class Mirror {
 
   /** Checks both clusters before it changes anything, then creates the missing topics. */
   static async open(options: MirrorOptions): Promise<Mirror> {
-    const [doubt] = await Promise.all([options.source.tryConfirmView(), options.target.tryConfirmView([])])
+    const [doubt] = await Promise.all([viewDoubt(options.source, null), options.target.tryConfirmView([])])
     const mirror = new Mirror(options, await checkTarget(options.target))
     if (doubt !== undefined) mirror.notify(`${doubt.message}. Only records are copied for now`)
     await mirror.#syncTopics(true, doubt === undefined)
@@ -160,15 +162,18 @@ export class Mirror {
         await pause(timers, pollMs, { keepsAlive: true })
         if (clock.monotonic() - syncedMs < syncIntervalMs) continue
         let isDescribed = false
+        let groupsProblem: string | undefined
         const topicsProblem = await problemOf(async () => {
           // A broker that is cut off would bring back old settings, offsets and ACLs.
           const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
           const layout = await layoutOf(source, target, this.#isSelected)
-          if (doubt !== undefined) {
+          if (doubt !== undefined && !(await isInStepWithQuorum(source))) {
             if (layout !== lastLayout) await this.#syncTopics(false, false)
             ;[lastLayout, describedMs] = [layout, Number.NEGATIVE_INFINITY]
             throw doubt
           }
+          // A listing of groups needs every broker, and would hold up the next round for the whole timeout.
+          if (doubt !== undefined) groupsProblem = 'Groups are not copied, because too few brokers of the source answer'
           isDescribed = layout !== lastLayout || clock.monotonic() - describedMs >= settingsIntervalMs(this.#pairs.size)
           if (!isDescribed) return
           await this.#syncTopics(false)
@@ -180,9 +185,10 @@ export class Mirror {
           topicsProblem === undefined
             ? [
                 await problemOf(() => this.#syncPermissions()),
-                await problemOf(async () =>
-                  this.copyGroups(await this.readGroups(), isDescribed ? 'settings' : 'offsets'),
-                ),
+                groupsProblem ??
+                  (await problemOf(async () =>
+                    this.copyGroups(await this.readGroups(), isDescribed ? 'settings' : 'offsets'),
+                  )),
               ]
             : [topicsProblem]
         const syncProblem = problems.find((each) => each !== undefined)
@@ -234,7 +240,7 @@ export class Mirror {
 
   /**
    * At the start, a topic with other data is an error. Later it is only reported, so that the others go on. A view of the
-   * source that is not confirmed changes no copy that exists.
+   * source that is not confirmed only adds topics and partitions.
    */
   async #syncTopics(isStart: boolean, isConfirmed = true): Promise<void> {
     const { source, target, topics } = this.#options
@@ -242,34 +248,37 @@ export class Mirror {
     if (found.sourceClusterId === found.targetClusterId) {
       throw new MirrorError(`Source and target are the same cluster, ${found.sourceClusterId}`)
     }
-    const { pairs } = found
-    const sourceIds = new Set(pairs.map(({ sourceId }) => sourceId))
-    // A broker that lacks a known topic may have been cut off before its creation.
-    if (!isConfirmed && this.pairs.some(({ sourceId }) => !sourceIds.has(sourceId))) return
+    const sourceIds = new Set(found.pairs.map(({ sourceId }) => sourceId))
+    // A broker that lacks a known topic may have been cut off before its creation. Such a topic stays as it was.
+    const kept = new Map(isConfirmed ? [] : [...this.#pairs].filter(([, { sourceId }]) => !sourceIds.has(sourceId)))
+    const isSeen = ({ name }: { readonly name: string }) => !kept.has(name)
+    const [pairs, orphans] = [found.pairs.filter(isSeen), found.orphans.filter(isSeen)]
     if (isStart) await this.#checkPermissions(found)
-    const blocked = new Map(found.denied)
+    const blocked = new Map([...found.denied, ...[...this.#blocked].filter(([name]) => kept.has(name))])
     const open: TopicPair[] = []
     for (const pair of pairs) {
       const finding = await conflictOf(this.#options, pair)
       const conflict = finding && findingText(finding)
       if (conflict !== undefined && isStart && pair.relation === 'unrelated') throw new MirrorError(conflict)
       if (conflict !== undefined) blocked.set(pair.name, conflict)
-      else if (!isConfirmed && isFollowing(pair)) continue
-      else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
+      else if (!isConfirmed && isFollowing(pair)) {
+        // A topic never loses partitions, so even an old view is right about new ones.
+        if (lacksPartitions(pair)) open.push({ ...pair, source: { ...pair.source, settings: new Map() } })
+      } else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
     }
     const syncPermissions = isStart ? await this.#planPermissions() : undefined
     if (isStart && this.#options.defaults === true)
       for (const text of await copyDefaults(this.#options, pairs)) this.notify(text)
     const wanted = isStart ? await this.#ensure(open) : await this.#ensureEach(open, blocked)
-    const isChanged = (pair: TopicPair) =>
-      !isFollowing(pair) || pair.target!.partitionCount < pair.source.partitionCount
-    const current = wanted.some(isChanged) ? await this.#pairsOnceKnown(wanted) : pairs
+    const isChanged = (pair: TopicPair) => !isFollowing(pair) || lacksPartitions(pair)
+    const seen = wanted.some(isChanged) ? await this.#pairsOnceKnown(wanted) : pairs
+    const current = [...seen.filter(isSeen), ...kept.values()]
     const following = current.filter(isFollowing)
     this.#pairs = new Map(current.map((pair) => [pair.name, pair]))
     this.#blocked = blocked
-    this.#orphans = found.orphans.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
+    this.#orphans = orphans.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
     this.follower.setTopics(following.map((pair) => followedTopicOf(pair, this.#options)))
-    const copies = [...current.flatMap((pair) => pair.target ?? []), ...found.orphans]
+    const copies = [...current.flatMap((pair) => pair.target ?? []), ...orphans]
     this.#ledger.load(found.sourceClusterId, copies, new Set(following.map(({ name }) => name)))
     if (isConfirmed) {
       await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
@@ -282,7 +291,7 @@ export class Mirror {
         )
     }
     for (const reason of blocked.values()) this.#notices.once(reason)
-    for (const { name } of found.orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
+    for (const { name } of orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
     this.report(unselectedFindings(found.unselected, topics))
   }
 
@@ -416,6 +425,10 @@ export class Mirror {
     }
     await setTopicSettings(this.#options.target, changes, false, this.#fence)
   }
+}
+
+function lacksPartitions({ source, target }: TopicPair): boolean {
+  return target!.partitionCount < source.partitionCount
 }
 
 /** Returns the reason if `work` could not finish. */

@@ -17,7 +17,7 @@ import { Backup, restore } from '../../../src/operations/backup/index.ts'
 import { listAllGroups } from '../../../src/operations/copy/index.ts'
 import { finishMove, forcePromotion, Mirror, mirrorStatus, promote } from '../../../src/operations/mirror/index.ts'
 import { confirmLayout, readLayout } from '../../../src/operations/rebalance/index.ts'
-import { ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { type CutStage, onCutStage } from '../client/cut-stage.ts'
 import { faultyStore, type Objects } from '../copies/faulty-store.ts'
 
@@ -193,6 +193,45 @@ test('a mirror that reaches only one broker copies a new topic', () =>
     await stage.write('a', 'news')
     await stage.wait(20_000)
     expect(await stage.read('news', 't1')).toBe('a')
+  }))
+
+test('a mirror that reaches only one broker copies settings, and reports records that it has missed', () =>
+  onCutStage(async (stage) => {
+    const { run } = await mirrorsOf(stage)
+    await stage.write('a')
+    const first = await run()
+    first.stop()
+    await stage.wait(5000)
+    await stage.write('bcd')
+    await deleteRecords(stage.admin, [{ ...orders, beforeOffset: 3 }])
+    stage.network.partition(['mirror'], ['s2', 's3'])
+    const mirror = await run()
+    await alterTopicSettings(stage.admin, new Map([['orders', new Map([['retention.ms', '-1']])]]), ignore)
+    const target = await stage.tool('t1')
+    const retention = async () => (await describeTopicSettings(target, ['orders'], null))[0]!.own.get('retention.ms')
+    await stage.until(async () => (await retention()) === '-1')
+    expect(mirror.follower.partitions[0]!.stop).toBeDefined()
+  }))
+
+test('a mirror that reaches only a cut-off broker adds topics and partitions, also after a deletion, but no settings', () =>
+  onCutStage(async (stage) => {
+    await stage.create('gone', [1])
+    await (await mirrorsOf(stage)).run()
+    stage.network.partition(['mirror'], ['s1', 's2', 's3'])
+    await deleteTopics(stage.admin, ['gone'])
+    await alterTopicSettings(stage.admin, new Map([['orders', new Map([['retention.ms', '-1']])]]), ignore)
+    const topics = [{ name: 'orders', count: 2, assignments: null }]
+    await (await stage.admin.any()).call(apis.CreatePartitions, { topics, timeoutMs: 5000, validateOnly: false })
+    await stage.create('news', [1])
+    await stage.write('a', 'news')
+    await stage.cutOff()
+    stage.network.healAll()
+    stage.network.partition(['mirror', 's1'], ['s2', 's3'])
+    await stage.wait(90_000)
+    const target = await stage.tool('t1')
+    expect(await stage.read('news', 't1')).toBe('a')
+    expect((await target.refresh(['orders'])).topics[0]!.partitions).toHaveLength(2)
+    expect((await describeTopicSettings(target, ['orders'], null))[0]!.own.get('retention.ms')).toBe('604800000')
   }))
 
 test('a mirror does not take a topic for deleted that a cut-off broker lacks', () =>
