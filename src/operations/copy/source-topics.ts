@@ -73,11 +73,17 @@ export function selectorOf(patterns: readonly string[]): (name: string) => boole
     matchers.some(({ matches, allowsVendors }) => matches(name) && (allowsVendors || !vendorTopics.test(name)))
 }
 
+/** `rookery deploy` creates and deletes such a topic before and after each restart. A copy of it would stay. */
+const deployProbeTopic = /^rookery-deploy-\d+-[\da-f]{12}$/
+
 /** `selectorOf` for the topics that a mirror or a backup copies. The temporary topic of `rookery bench` needs its prefix. */
 export function copySelectorOf(patterns: readonly string[]): (name: string) => boolean {
   const isSelected = selectorOf(patterns)
   const named = patterns.filter((pattern) => pattern.startsWith(benchTopicPrefix)).map(topicMatcher)
-  return (name) => (isBenchTopic(name) ? named.some((matches) => matches(name)) : isSelected(name))
+  return (name) => {
+    if (deployProbeTopic.test(name)) return patterns.includes(name)
+    return isBenchTopic(name) ? named.some((matches) => matches(name)) : isSelected(name)
+  }
 }
 
 /** The selected topics with their settings, sorted by name. Internal topics are never selected. */

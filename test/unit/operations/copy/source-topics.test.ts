@@ -12,3 +12,9 @@ test.each([
 ])('a mirror or backup of %j copies the topic of `rookery bench` only if it is named', (patterns, copied) => {
   expect(names.filter(copySelectorOf(patterns))).toEqual(copied)
 })
+
+test("a copy leaves out the topic of a deploy's probe, unless it is named", () => {
+  const [probe, other] = ['rookery-deploy-12-0123456789ab', 'rookery-deploy-events']
+  expect([probe, other].filter(copySelectorOf([]))).toEqual([other])
+  expect([probe, other].filter(copySelectorOf([probe]))).toEqual([probe])
+})
