@@ -38,13 +38,15 @@ export async function checkWriting(cluster: Cluster): Promise<readonly DoctorFin
 
 async function probe(cluster: Cluster, topic: string): Promise<readonly DoctorFinding[]> {
   const producer = await TopicWriter.open(cluster, { topic })
+  // Topics may be compacted by default, and then need a key.
+  const key = Buffer.from('probe')
   const value = Buffer.from('rookery doctor')
   // The first record bears the one-time setup cost.
-  producer.add({ timestamp: Date.now(), key: null, value })
+  producer.add({ timestamp: Date.now(), key, value })
   await producer.flush()
   const sentMs = Date.now()
   const startMs = performance.now()
-  producer.add({ timestamp: sentMs, key: null, value })
+  producer.add({ timestamp: sentMs, key, value })
   await producer.flush()
   const writeMs = performance.now() - startMs
   let readTimestamp: number | undefined

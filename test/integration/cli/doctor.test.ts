@@ -98,6 +98,11 @@ describe('rookery doctor', () => {
     expect((await topics()).stdout).toBe('[]\n')
   })
 
+  test('writes to a cluster whose topics are compacted by default', async () => {
+    const broker = await start({ config: { 'log.cleanup.policy': 'compact' } })
+    expect((await examined(broker.bootstrapServers, '--write')).of('write')).toMatchObject([{ status: 'ok' }])
+  })
+
   test('an address that nobody answers at is a failure', async () => {
     const { code, findings } = await examined(`localhost:${await closedPort()}`)
     expect(code).toBe(1)
