@@ -54,10 +54,17 @@ async function fillPartition(
 ): Promise<RestoredPartition> {
   let [endOffset, lastTimeMs] = [startOffset, -1]
   const run = new SliceRun(writer)
+  // The records before a damaged slice may be all that can be restored.
+  const flushAndThrow = async (error: unknown): Promise<never> => {
+    await run.flush()
+    throw error
+  }
   for (const slice of slices) {
     onSlice(slice.sizeBytes)
     if (isSurelyBefore(slice, untilMs)) {
-      if (slice.endOffset > writer.endOffset) await run.add(await archive.readSlice(slice), slice.endOffset)
+      if (slice.endOffset > writer.endOffset) {
+        await run.add(await archive.readSlice(slice).catch(flushAndThrow), slice.endOffset)
+      }
       endOffset = slice.endOffset
       lastTimeMs = Math.max(lastTimeMs, slice.maxTimestamp)
       continue
