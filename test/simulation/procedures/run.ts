@@ -1,6 +1,7 @@
 /** A sequence of procedures, with a whole application before and after each. Retention and compaction run all the time. */
 import { scanFailed } from '../../../src/client/admin/failed-jobs.ts'
 import { ClientError, type Cluster, type FetchedRecord, wholeTopicScan } from '../../../src/client/index.ts'
+import { QueueError } from '../../../src/queue/errors.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SeedOptions } from '../presets.ts'
 import type { Procedure } from './guarantees.ts'
@@ -19,7 +20,8 @@ export async function runProcedures(options: SeedOptions, given?: readonly Proce
   try {
     await stage.simulation.run(play(stage, operator, plan), { maxVirtualMs: 600_000 })
   } catch (cause) {
-    const error = cause instanceof ClientError ? new PropertyViolation('the application goes on', cause.message) : cause
+    const hitsApplication = cause instanceof ClientError || cause instanceof QueueError
+    const error = hitsApplication ? new PropertyViolation('the application goes on', cause.message) : cause
     ;(error as Error).message += `\nThe plan: ${plan.join(', ')}\n${stage.story.join('\n')}`
     throw error
   }
