@@ -49,7 +49,10 @@ export function planReassignments(
   spreadEvenly(sets, upCount)
   evenOutLeaders(sets, upCount)
   // An exchange for bytes may allow a better choice of leaders, and that in turn more exchanges.
-  while (evenOutBytes(sets, upCount) && !areLeadersEven(sets, upCount)) evenOutLeaders(sets, upCount)
+  // It may also free a rack, and so allow an exchange between two brokers that the search has already passed.
+  while (evenOutBytes(sets, upCount)) {
+    if (!areLeadersEven(sets, upCount)) evenOutLeaders(sets, upCount)
+  }
   return placements.flatMap(({ topic, partition, replicas }, i) => {
     const set = sets[i]!
     const planned = [set.leader, ...set.inOldOrder().filter((each) => each !== set.leader)].map(

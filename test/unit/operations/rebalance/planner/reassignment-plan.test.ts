@@ -264,6 +264,14 @@ test('a plan holds its rules for random racks, sizes, dead brokers and brokers t
   )
 })
 
+test('a plan includes an exchange that another one has made possible between two other brokers', () => {
+  const brokers = inRacks('aaabacbc').slice(2)
+  const sizes = [0, 30, 0, 11, 0, 366, 59, 317, 27]
+  const placements = topic([7], [8], [7], [6, 4], [4, 1], [2, 4, 7], [2], [2, 4, 1], [2, 1])
+  const before = placements.map((each, i) => ({ ...each, bytes: sizes[i]! * mebibyte }))
+  expect(planReassignments(applied(before, planReassignments(before, brokers)), brokers)).toEqual([])
+})
+
 test('2,000 partitions of skewed sizes end up even in replicas, leaders and bytes on five brokers', () => {
   const before = Array.from({ length: 2000 }, (_, i) => ({
     topic: `topic-${i % 40}`,
