@@ -168,7 +168,8 @@ class HaltingNetwork implements Network {
   readonly #real: Network
   readonly #turnstile: Turnstile
   readonly #sockets = new Set<HaltingSocket>()
-  readonly #listeners = new Set<Listener>()
+  /** Also those that are still opening, since they would keep the port from the next run. */
+  readonly #listeners = new Set<Promise<Listener>>()
 
   constructor(real: Network, turnstile: Turnstile) {
     this.#real = real
@@ -185,11 +186,11 @@ class HaltingNetwork implements Network {
       if (this.#turnstile.hasEnded) halting.destroy()
       else this.#turnstile.pass(() => onConnection(halting))
     })
+    this.#listeners.add(opened)
     const listener = await this.#turnstile.settled(opened)
-    this.#listeners.add(listener)
     const { host, port } = listener
     const close = async () => {
-      this.#listeners.delete(listener)
+      this.#listeners.delete(opened)
       await this.#turnstile.settled(listener.close())
     }
     return { host, port, close }
@@ -210,7 +211,7 @@ class HaltingNetwork implements Network {
 
   async end(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy()
-    await Promise.all([...this.#listeners].map((listener) => listener.close()))
+    await Promise.all([...this.#listeners].map(async (opened) => (await opened.catch(() => undefined))?.close()))
   }
 
   #adopt(socket: Socket): HaltingSocket {

@@ -2,7 +2,13 @@ import { deferred } from '../../base/index.ts'
 import { ConfigError, type ParsedConfig, parseConfig, type SettingValue } from '../../config/index.ts'
 import type { AlterConfigRequest, CreateTopicRequest } from '../../control-plane/index.ts'
 import { createDeclaredTopics, type RunningNode } from '../../node/index.ts'
-import { createMemoryFiles, createRealPlatform, type Platform } from '../../platform/index.ts'
+import {
+  createMemoryFiles,
+  createRealPlatform,
+  type Platform,
+  type ReservedPort,
+  reservePort,
+} from '../../platform/index.ts'
 import { loadGrpcNetwork, loadNodeMessages } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { setDeclaredGroups } from '../declared-groups.ts'
@@ -111,6 +117,8 @@ export class LocalCluster {
   readonly #requests = new ClientRequests(this.fetches)
   readonly #links = new Links()
   readonly #temporary: TemporaryStorage | undefined
+  /** By broker id. Without them, another socket could get the port of a node that is down. */
+  readonly #reserved = new Map<number, Record<'client' | 'registry', ReservedPort | undefined>>()
   /** Set when the start has finished. */
   #resets: Resets | undefined
   #isEnded = false
@@ -122,6 +130,7 @@ export class LocalCluster {
     const temporary = options.storage === 'memory' ? undefined : await makeTemporaryStorage(real.files)
     const cluster = new LocalCluster(options, real, temporary, { grpc, messages })
     try {
+      await cluster.#reservePorts(options)
       await cluster.#start(options, real)
       return cluster
     } catch (error) {
@@ -154,12 +163,24 @@ export class LocalCluster {
     }
     this.nodes = nodeIds(options).map((id) => {
       const platform = inMemory ? { ...real, files: createMemoryFiles() } : real
-      const config = (port: number, registryPort: number) =>
-        clusterNodeConfig(options, id, `${folder}/${nodeName(id)}`, port, registryPort)
+      const config = (port: number, registryPort: number) => {
+        const { client, registry } = this.#reserved.get(id) ?? {}
+        const logDir = `${folder}/${nodeName(id)}`
+        return clusterNodeConfig(options, id, logDir, client?.port ?? port, registry?.port ?? registryPort)
+      }
       const logger = options.logger(id, platform)
       return new LocalNode({ id, roles: rolesOf(options, id), platform, inMemory, config, logger, surroundings })
     })
     this.#temporary = temporary
+  }
+
+  async #reservePorts({ hasSchemaRegistry }: LocalClusterOptions): Promise<void> {
+    const brokers = this.nodes.filter(({ roles }) => roles.includes('broker'))
+    const reserve = async ({ id }: LocalNode) => {
+      const [client, registry] = await Promise.all([reservePort(), hasSchemaRegistry ? reservePort() : undefined])
+      this.#reserved.set(id, { client, registry })
+    }
+    await Promise.all(brokers.map(reserve))
   }
 
   async #start({ topics, groups = [], logger, security }: LocalClusterOptions, real: Platform): Promise<void> {
@@ -260,6 +281,10 @@ export class LocalCluster {
     void this.#resets?.close() // a running reset fails when its nodes die
     this.observation.end(undefined)
     this.#links.healAll()
+    for (const { client, registry } of this.#reserved.values()) {
+      client?.release()
+      registry?.release()
+    }
     await Promise.all(this.nodes.map((node) => node.kill()))
     await this.#temporary?.remove()
   }

@@ -43,14 +43,17 @@ export class SwitchedRpc implements RpcNetwork {
     const { network, ports, turnstile } = this.#options
     const listener = await network.listen({ host: loopback, port: 0 }, haltingService(service, turnstile))
     ports.set(host, listener.port)
-    this.#listeners.add(listener)
-    return {
+    const named: RpcListener = {
       port: listener.port,
-      close: () => {
-        this.#listeners.delete(listener)
-        return listener.close()
+      close: async () => {
+        this.#listeners.delete(named)
+        await listener.close()
+        // The port may go to another cluster, which must not get this one's calls.
+        if (ports.get(host) === listener.port) ports.delete(host)
       },
     }
+    this.#listeners.add(named)
+    return named
   }
 
   connect({ host }: RpcTarget): RpcChannel {

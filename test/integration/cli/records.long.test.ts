@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryAnywhere as rookery } from '../../support/in-process/rookery-in-process.ts'
+import { freePorts } from '../../support/processes/free-ports.ts'
 import { rookeryMain } from '../../support/processes/programs.ts'
 import { RookeryProcess, type RunOptions } from '../../support/processes/rookery-process.ts'
 import { recordsOfAnyAge } from '../../support/storage/records-of-any-age.ts'
@@ -266,8 +267,9 @@ describe('rookery consume', () => {
   })
 
   test('goes on when the broker comes back, with a group and without, and says what it waits for', async () => {
-    const first = await startBroker({ topics: ['lasting'] })
-    const { port, bootstrapServers } = first
+    const [port] = await freePorts(1)
+    const first = await startBroker({ topics: ['lasting'], port })
+    const { bootstrapServers } = first
     const consumers = [[], ['-g', 'lasting']].map((more) => {
       return new RookeryProcess(['consume', 'lasting', '--from', 'beginning', ...more, '-b', bootstrapServers])
     })

@@ -1,12 +1,14 @@
 import { expect, test } from 'vitest'
 import { startBroker } from '../../../src/index.ts'
 import { openQueue, type QueueError, work } from '../../../src/queue.ts'
+import { freePorts } from '../../support/processes/free-ports.ts'
 
 /** As on a developer's machine. */
 const config = { 'group.share.auto.offset.reset': 'latest' }
 
 test('a worker sets its group up again when the broker returns without its data', async () => {
-  await using first = await startBroker({ config, topics: ['emails'] })
+  const [port] = await freePorts(1)
+  await using first = await startBroker({ config, port, topics: ['emails'] })
   const target = { bootstrapServers: first.brokers, topic: 'emails' }
   const seen: string[] = []
   const codes: string[] = []
@@ -22,7 +24,7 @@ test('a worker sets its group up again when the broker returns without its data'
   const fromEnd = await work({ ...target, group: 'auditors', onError }, () => undefined)
   await first.stop()
 
-  await using second = await startBroker({ config, port: first.port })
+  await using second = await startBroker({ config, port })
   await using _workers = {
     [Symbol.asyncDispose]: async () => void (await Promise.all([worker.stop(), fromEnd.stop()])),
   }

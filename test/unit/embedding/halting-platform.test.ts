@@ -22,3 +22,12 @@ test('a file that was closed synchronously is not closed again at the end', asyn
   await end()
   expect(handle.close).not.toHaveBeenCalled()
 })
+
+test('a listener that opens during the kill is closed before the kill ends', async () => {
+  const listener = { host: 'localhost', port: 1, close: vi.fn(async () => {}) }
+  const listen = () => new Promise((resolve) => setImmediate(resolve, listener))
+  const { platform, end } = createHaltingPlatform({ ...createRealPlatform(), network: { listen } as never })
+  void platform.network.listen(listener, () => {})
+  await end()
+  expect(listener.close).toHaveBeenCalledOnce()
+})

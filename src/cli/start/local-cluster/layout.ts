@@ -14,7 +14,7 @@ import {
   schemaRegistryListenersKey,
   schemaRegistryUrlOf,
 } from '../../../config/index.ts'
-import { createRealPlatform, NetworkError } from '../../../platform/index.ts'
+import { createRealPlatform, NetworkError, reservePort } from '../../../platform/index.ts'
 import { UsageError } from '../../exit.ts'
 import { readSettingsFile } from '../../local-files/settings-files.ts'
 import { wantedThreadCount } from '../data-threads.ts'
@@ -181,8 +181,11 @@ function listenOn(port: number) {
   return createRealPlatform().network.listen({ host: 'localhost', port }, (socket) => socket.destroy())
 }
 
+/** The ports stay reserved until this process ends, since a node is down before its start and after a crash. */
 async function freePorts(count: number): Promise<number[]> {
-  const listeners = await Promise.all(Array.from({ length: count }, () => listenOn(0)))
+  const listeners = await Promise.all(
+    Array.from({ length: count }, async () => listenOn((await reservePort())?.port ?? 0)),
+  )
   const ports = listeners.map(({ port }) => port)
   await Promise.all(listeners.map((listener) => listener.close()))
   return ports

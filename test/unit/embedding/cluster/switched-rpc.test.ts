@@ -17,3 +17,14 @@ test('a killed node opens no channel when its cut link heals', async () => {
   way.letGo()
   expect(network.connect).not.toHaveBeenCalled()
 })
+
+test.for(['stopped', 'killed'])('nobody calls the port of a %s node, which another cluster may get', async (how) => {
+  const network = { listen: async () => ({ port: 9093, close: async () => {} }), connect: vi.fn() }
+  const { timers } = createSimulation({ seed: 1 }).host('a').platform
+  const shared = { network, timers, turnstile: new Turnstile(), wayTo: () => new Turnstile(), ports: new Map() }
+  const peer = new SwitchedRpc(shared)
+  const listener = await peer.listen({ host: 'peer', port: 1 }, {} as never)
+  await (how === 'stopped' ? listener.close() : peer.end())
+  new SwitchedRpc(shared).connect({ host: 'peer', port: 1 }).openStream('Converse', { onMessage() {}, onClose() {} })
+  expect(network.connect).not.toHaveBeenCalled()
+})
