@@ -24,7 +24,7 @@ const threadedFiles = testFilesMatching([
 
 /** These start first, so that no job is still busy with one of them when the others have ended. */
 const slowestFile =
-  /\/(?:floods|windows|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|comparison-guide)\.|\/upstream\//
+  /\/(?:floods|windows|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|deploy|comparison-guide)\.|\/upstream\//
 
 /** The tests that the gate leaves out. */
 export function requiredSteps(): Step[] {
