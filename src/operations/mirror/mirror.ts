@@ -85,7 +85,7 @@ export class Mirror {
   static async open(options: MirrorOptions): Promise<Mirror> {
     const [doubt] = await Promise.all([viewDoubt(options.source, null), options.target.tryConfirmView([])])
     const mirror = new Mirror(options, await checkTarget(options.target))
-    if (doubt !== undefined) mirror.notify(`${doubt.message}. Only records are copied for now`)
+    if (doubt !== undefined) mirror.notify(`${doubt.message}. Only topics, partitions and records are copied for now`)
     await mirror.#syncTopics(true, doubt === undefined)
     return mirror
   }
