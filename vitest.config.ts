@@ -13,7 +13,11 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** Where `.ci/run` wants a report for programs, beside the one on the terminal. */
 const report = process.env.ROOKERY_TEST_REPORT
 const reporters = ['default', new SkippedTests()]
-const setupFiles = ['test/support/vitest/buffer-equality.ts', 'test/support/vitest/kafkajs-stop.ts']
+const setupFiles = [
+  'test/support/vitest/buffer-equality.ts',
+  'test/support/vitest/kafkajs-stop.ts',
+  'test/support/vitest/property-seed.ts',
+]
 if (process.env.ROOKERY_TEST_THREADS) setupFiles.push('test/support/vitest/test-threads.ts')
 /** The tests have `await using`, which Vite must translate for Node 22. */
 const hasAwaitUsing = Number.parseInt(process.versions.node, 10) >= 24

@@ -14,6 +14,7 @@ const allFiles = testFilesMatching(['**/*'])
 const longFiles = testFilesOf(tiers.long)
 const filesWith = (pattern: RegExp) => allFiles.filter((path) => pattern.test(readFileSync(join(root, path), 'utf8')))
 const seededFiles = filesWith(/\/support\/seeds\.ts'/)
+const propertyFiles = filesWith(/from 'fast-check'/).filter((path) => ![...seededFiles, ...longFiles].includes(path))
 
 /** Files that show a feature on data threads. The gate runs a few others in this way. */
 const threadedFiles = testFilesMatching([
@@ -55,7 +56,7 @@ export function explorations(): Step[] {
         /^Replay it: (.*)$/m.exec(output)?.[1] ?? `npm run simulate -- ${flags} --from ${seed}`,
     }))
   const series = seededFiles.filter((path) => !longFiles.includes(path)).map((path) => testStep(path, [path]))
-  return [...simulations, ...series]
+  return [...simulations, ...series, testStep('fast-check', ['--tags-filter=!long', ...propertyFiles])]
 }
 
 function testStep(name: string, args: readonly string[]): Step {
