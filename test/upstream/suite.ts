@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { describeWithPeer } from '../support/processes/peers.ts'
+import { describeWithPeer, findPeer, skipOrFail } from '../support/processes/peers.ts'
 import { readLeftOut } from './left-out.ts'
 import { TestJvm } from './test-jvm.ts'
 
@@ -24,9 +24,11 @@ export function installTests(version: KafkaVersion): { adapter: string; names: s
 /** Declares a test for each method that matches `wanted` and is not in left-out.txt. */
 export function describeKafkaTests(version: KafkaVersion, wanted = /./): void {
   describeWithPeer('kafka-compiled', `the tests of Apache Kafka ${version}`, () => {
+    const namespaces = findPeer('namespaces')
+    if ('missing' in namespaces) return skipOrFail('all tests', `They need ${namespaces.missing}`)
     const { adapter, names } = installTests(version)
     const leftOut = readLeftOut()
-    const jvm = new TestJvm(adapter)
+    const jvm = new TestJvm(adapter, namespaces)
     afterAll(() => jvm.stop())
 
     for (const name of names) {

@@ -4,8 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { freePortRange } from '../support/processes/free-ports.ts'
-import { quickJvmFlags } from '../support/processes/peers.ts'
+import { type Peer, quickJvmFlags } from '../support/processes/peers.ts'
 
 /** The result of one variant of a test method, such as one for each group protocol. */
 interface Result {
@@ -27,23 +26,25 @@ interface Jvm {
   readonly ended: Promise<void>
 }
 
-const portCount = 100
+/** The JVM has a network of its own, so these ports are free. */
+const [firstPort, portCount] = [20_000, 100]
 
 /** Runs Kafka's tests one at a time in adapter/Runner.java. It replaces the JVM only when a test has spoiled it. */
 export class TestJvm {
   readonly #adapter: string
-  #firstPort: number | undefined
+  readonly #namespaces: Peer
   #jvm: Jvm | undefined
   #log = ''
 
   /** `adapter` is the directory that scripts/kafka-tests.sh prints. */
-  constructor(adapter: string) {
+  constructor(adapter: string, namespaces: Peer) {
+    this.#namespaces = namespaces
     this.#adapter = adapter
   }
 
   /** Runs `CLASS#METHOD`. `log` has the lines of the nodes and the warnings of the clients. */
   async run(name: string): Promise<{ results: readonly Result[]; log: string }> {
-    this.#jvm ??= await this.#start()
+    this.#jvm ??= this.#start()
     this.#log = ''
     this.#jvm.child.stdin.write(`${name}\n`)
     const line = await this.#jvm.reports.next()
@@ -61,21 +62,22 @@ export class TestJvm {
     await jvm?.ended
   }
 
-  async #start(): Promise<Jvm> {
-    this.#firstPort ??= await freePortRange(portCount)
+  #start(): Jvm {
     const directory = mkdtempSync(join(tmpdir(), 'rookery-upstream-'))
     const args = [
       ...quickJvmFlags,
       '-Xmn256m',
       '-Xmx1500m',
       `-Djava.io.tmpdir=${directory}`,
-      `-Dadapter.firstPort=${this.#firstPort}`,
+      `-Dadapter.firstPort=${firstPort}`,
       `-Dadapter.portCount=${portCount}`,
       `-Dlog4j2.configurationFile=${join(import.meta.dirname, 'adapter/log4j2.properties')}`,
       ...['-cp', [this.#adapter, join(this.#adapter, '../*')].join(delimiter)],
       ...['adapter.Runner', process.execPath, join(import.meta.dirname, 'host/main.ts')],
     ]
-    const child = spawn('java', args, { cwd: directory })
+    // Kafka's tests dial addresses such as 10.200.20.100, and expect that nobody answers. A real network may have them.
+    const java = ['sh', '-ec', 'ip link set lo up; exec java "$@"', 'sh', ...args]
+    const child = spawn(this.#namespaces.command, [...this.#namespaces.args, ...java], { cwd: directory })
     child.stdin.on('error', () => undefined) // `run` reports the exit
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#log += text
