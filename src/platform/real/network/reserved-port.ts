@@ -8,8 +8,8 @@ export interface ReservedPort {
   release(): void
 }
 
-/** A library that intercepts connections may never let ours arrive. */
-const connectTimeoutMs = 5000
+/** A loopback connection arrives at once, unless a firewall drops it or a library intercepts it. */
+const connectTimeoutMs = 100
 
 /**
  * A free port of localhost, for a listener that closes and opens again. Linux gives a closed port to any socket that asks
@@ -44,13 +44,20 @@ export async function reservePort(): Promise<ReservedPort | undefined> {
 async function connectToSelf(host: string, wanted: number, keep: (socket: Socket) => void): Promise<number> {
   const server = createServer(keep)
   const fail = (error: Error): boolean => server.listening && server.emit('error', error)
-  const timeout = nativeTimers.setTimeout(() => fail(new Error('No connection arrived')), connectTimeoutMs)
+  // A busy process may run the timer before it has looked for connections.
+  const giveUp = () => nativeTimers.setImmediate(() => fail(new Error('No connection arrived')))
+  const timeout = nativeTimers.setTimeout(giveUp, connectTimeoutMs)
+  let outgoing: Socket | undefined
   try {
     await once(server.listen({ host, port: wanted, exclusive: true }), 'listening')
     const { port } = server.address() as AddressInfo
-    keep(connect({ host, port }).once('error', fail))
+    outgoing = connect({ host, port }).once('error', fail)
+    keep(outgoing)
     await once(server, 'connection')
     return port
+  } catch (error) {
+    outgoing?.destroy() // while it connects, it keeps the process alive
+    throw error
   } finally {
     nativeTimers.clearTimeout(timeout)
     server.close()
