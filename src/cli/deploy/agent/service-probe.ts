@@ -48,9 +48,13 @@ export async function probeService(connect: () => Promise<Cluster>, nodeId: numb
 async function topicLedBy(cluster: Cluster, nodeId: number): Promise<string> {
   const prefix = `rookery-deploy-${nodeId}-`
   const own = new RegExp(`^${prefix}[\\da-f]{12}$`)
-  const earlier = (await cluster.allTopics()).map(({ name }) => name).filter((name) => own.test(name))
-  const kept = earlier.length === 0 ? undefined : (await deleteTopics(cluster, earlier)).find(({ error }) => error)
+  const earlier = (await cluster.allTopics()).filter(({ name }) => own.test(name))
+  const names = earlier.map(({ name }) => name)
+  const deletions = names.length === 0 ? [] : await deleteTopics(cluster, names)
+  // A drain or a rebalance may have given a topic to another node.
+  const usable = earlier.filter(({ partitions }) => partitions[0]?.replicas[0] === nodeId)
   // With delete.topic.enable=false, every probe would add a topic.
+  const kept = usable.find(({ name }) => deletions.some((each) => each.name === name && each.error !== undefined))
   if (kept !== undefined) {
     await electLeaders(cluster, 'preferred', [{ topic: kept.name, partition: 0 }])
     return kept.name
