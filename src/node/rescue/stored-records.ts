@@ -128,7 +128,10 @@ async function uploadedRange(
   }
   await store
     .list(keys.prefix, { onPage }, overdue.signal)
-    .then(onPage)
+    .then(onPage, (error: unknown) => {
+      // The store's error would name its own, longer limit.
+      throw overdue.signal.aborted ? new Error(`${store.url} did not respond within ${pageTimeoutMs / 1000} s`) : error
+    })
     .finally(() => timer.cancel())
   return range
 }

@@ -106,7 +106,14 @@ test("a backup's listing repeats a page that has failed, and not the pages befor
   expect([objects.map(({ key }) => key).join(''), requestCount]).toEqual(['01234', 7])
 })
 
-test("a rescue's plan finds the end of a partition whose listing takes 20 s", async () => {
+test.for([
+  [
+    'finds the end of a partition whose listing takes 20 s',
+    4000,
+    { onlyInBucket: [{ partition: 'orders-0', startOffset: 3, endOffset: 8 }], unread: [] },
+  ],
+  ['says how long it has waited for a page', 11_000, { unread: [expect.stringContaining('within 10 s')] }],
+] as const)("a rescue's plan %s", async ([, pageMs, expected]) => {
   const place = { topicId: 'A'.repeat(22), partition: 0, generation: 0, leaderEpoch: 0, maxTimestamp: 1 }
   let nowMs = 0
   const dueTimes = new Map<() => void, number>()
@@ -115,7 +122,7 @@ test("a rescue's plan finds the end of a partition whose listing takes 20 s", as
     return { cancel: () => dueTimes.delete(onDue) }
   }
   const { endpoint } = await setUp(({ url }) => {
-    nowMs += 4000
+    nowMs += pageMs
     for (const [onDue, dueMs] of dueTimes) if (dueMs <= nowMs) onDue()
     return pageFor(url!, (page) => sliceKey('tiered/shop', { ...place, firstOffset: page + 3, endOffset: page + 4 }))
   })
@@ -130,8 +137,5 @@ test("a rescue's plan finds the end of a partition whose listing takes 20 s", as
     topics: { all: () => [{ name: 'orders', topicId: place.topicId, partitions: [place] }] },
     configs: { of: () => new Map([['remote.storage.enable', 'true']]) },
   }
-  expect(await inspectRecords(environment as never, image as never)).toMatchObject({
-    onlyInBucket: [{ partition: 'orders-0', startOffset: 3, endOffset: 8 }],
-    unread: [],
-  })
+  expect(await inspectRecords(environment as never, image as never)).toMatchObject(expected)
 })
