@@ -22,10 +22,11 @@ describe.runIf(process.platform === 'linux')('a port is reserved', () => {
       dropped.push(new net.Socket())
       return dropped.at(-1)!
     })
-    const startMs = performance.now()
+    const timers = vi.spyOn(nativeTimers, 'setTimeout')
+    onTestFinished(() => timers.mockRestore())
     const reserved = await reservePort()
     onTestFinished(() => reserved?.release())
-    expect(performance.now() - startMs).toBeLessThan(4000)
+    expect(timers.mock.lastCall![1]).toBeLessThan(500)
     expect(reserved).toBeDefined()
     expect(dropped.filter(({ destroyed }) => !destroyed)).toEqual([])
   })
