@@ -84,6 +84,14 @@ describe('planDeploy', () => {
     expect(changesOf(planDeploy(wantedWith(), withB({ node: 'silent' }), withoutB))).toMatchObject([{ mustJoin: true }])
   })
 
+  test('compares the probe of a node that is down with another node, only if all others are well', () => {
+    const witnessesOf = (hosts: HostState[]) =>
+      changesOf(planDeploy(setting, hosts, withoutB)).map((each) => each.witnessId)
+    const hosts = withB({ node: 'down', listeningPorts: [] })
+    expect(witnessesOf(hosts)).toEqual([1, undefined, undefined])
+    expect(witnessesOf(hosts.with(2, { ...running[2]!, node: 'stalled' }))).toEqual([undefined, undefined, undefined])
+  })
+
   test('finishes a first deploy of which only one node has started', () => {
     const directories = [{ ...b.directories[0]!, hasPartitions: false }]
     expect(outline(wantedWith(), bareHosts.with(1, { ...b, node: 'stalled', directories }), null)).toContain(
