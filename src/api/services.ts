@@ -27,6 +27,7 @@ export type GroupService = Pick<
   GroupCoordinator,
   | 'sizeBytesOf'
   | 'joinGroup'
+  | 'heartbeatIntervalOf'
   | 'syncGroup'
   | 'heartbeat'
   | 'leaveGroup'

@@ -7,6 +7,8 @@ export interface GroupConfig {
   readonly maxSessionTimeoutMs: number
   /** How long an empty group waits for more members, 0 or more (`group.initial.rebalance.delay.ms`). */
   readonly initialRebalanceDelayMs: number
+  /** See `DisconnectedMembers`. Without it, no member is dropped early (`group.disconnected.member.grace.ms`). */
+  readonly disconnectedMemberGraceMs?: number | undefined
   /** Most members of a group, 1 or more (`group.max.size`). */
   readonly groupMaxSize: number
   /** Longest metadata of a committed offset, in UTF-16 code units as Kafka counts them (`offset.metadata.max.bytes`). */

@@ -17,6 +17,7 @@ export type GroupTimer =
   | { readonly kind: 'sync'; readonly groupId: string }
   | { readonly kind: 'share-session'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'consumer-member'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'member-connection'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'consumer-turn' }
   | { readonly kind: 'arm-sessions' }
   | { readonly kind: 'expire-offsets' }
@@ -48,7 +49,7 @@ export type EpochReason =
 /** Group events for the log. */
 export type GroupNews = News &
   (
-    | { readonly message: 'share group changed' }
+    | { readonly message: 'share group changed' | 'disconnected member dropped' }
     | {
         readonly message: 'group rebalance began'
         readonly fields: {

@@ -30,6 +30,7 @@ import { classicOnly, type GroupContext } from './context.ts'
 import type { GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupMachine } from './group-machine.ts'
+import { type MemberConnection, MemberConnections, type Sender } from './member-connections.ts'
 import { type DeletedTopic, MissedDeletions, type OffsetRemoval, TopicDeletion } from './offset-rules.ts'
 import { GroupProbe } from './probe.ts'
 import { type GroupRecord, groupRecordCodec } from './records.ts'
@@ -106,6 +107,8 @@ export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<GroupMachine, GroupRecord, GroupTimer>
   readonly #consumers: ConsumerCoordinator
+  /** Undefined unless disconnected members are dropped early. */
+  readonly #connections: MemberConnections | undefined
   /** All partitions look for a deleted topic at once, so they take turns. */
   readonly #deletionPacer: Pacer
   /** The groups were dropped while their members may still run. */
@@ -126,8 +129,8 @@ export class GroupCoordinator {
       context: options.context ?? classicOnly,
       time: platform,
       account: options.heap?.open('groups'),
-      run: (groupId, decide, mayBeStale) =>
-        this.#run(groupId, (machine, now, ticket) => decide(machine.consumers, now, ticket), mayBeStale),
+      run: (groupId, decide, mayBeStale, sender) =>
+        this.#run(groupId, (machine, now, ticket) => decide(machine.consumers, now, ticket), mayBeStale, sender),
       newMemberId: () => platform.random.bytes(16).toString('base64url'),
       fencesUnknownMembers: () => ruleTime !== undefined || this.#hasForgotten,
     })
@@ -149,6 +152,18 @@ export class GroupCoordinator {
         if (wasDeleted !== undefined) void this.#deleteTopics(partition, new MissedDeletions(wasDeleted))
       },
       onNews: ({ message, fields }, partition) => logger.info({ partition, ...fields }, message),
+    })
+    if (config.disconnectedMemberGraceMs === undefined) return
+    this.#connections = new MemberConnections({
+      clock: platform.clock,
+      machineOf: (partition) => this.#runtime.machineOf(partition),
+      tell: (partition, decide) =>
+        void this.#runtime.run<void>(
+          partition,
+          null,
+          (machine, now, ticket) => decide(machine, now).answer(ticket, undefined),
+          alwaysMayBeStale,
+        ),
     })
   }
 
@@ -180,11 +195,19 @@ export class GroupCoordinator {
 
   /** The estimated memory of a group: 0 if there is none, and undefined unless this broker has its partition loaded. */
   sizeBytesOf(groupId: string): number | undefined {
-    const count = this.#options.partitionCount()
-    return count === undefined ? undefined : this.#runtime.machineOf(partitionFor(groupId, count))?.sizeBytesOf(groupId)
+    return this.#machineOf(groupId)?.sizeBytesOf(groupId)
   }
 
-  async joinGroup(request: JoinGroupRequest): Promise<JoinGroupResponse> {
+  /** The interval to tell a member of a consumer or share group: `intervalMs`, or less while a member is about to be dropped. */
+  heartbeatIntervalOf(groupId: string, intervalMs: number): number {
+    if (this.#connections === undefined) return intervalMs
+    const { clock } = this.#options.ruleTime ?? this.#options.platform
+    return (
+      this.#machineOf(groupId)?.disconnected.heartbeatIntervalOf(groupId, intervalMs, clock.monotonic()) ?? intervalMs
+    )
+  }
+
+  async joinGroup(request: JoinGroupRequest, connection?: MemberConnection): Promise<JoinGroupResponse> {
     const { groupId, memberId, sessionTimeoutMs } = request
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#options.config
     if (groupId === '' || !isStorable(groupId)) return { ok: false, reason: 'invalid-group-id', memberId }
@@ -204,16 +227,23 @@ export class GroupCoordinator {
     }
     const clientId = request.clientId.slice(0, maxClientIdLength)
     const newMemberId = memberId === '' ? this.#newMemberId(groupInstanceId ?? clientId) : memberId
-    const result = await this.#run<JoinGroupResponse>(groupId, (machine, now, ticket) =>
-      machine.classicProtocolOf(groupId).join({ ...request, clientId }, newMemberId, ticket, now),
+    const result = await this.#run<JoinGroupResponse>(
+      groupId,
+      (machine, now, ticket) =>
+        machine.classicProtocolOf(groupId).join({ ...request, clientId }, newMemberId, ticket, now),
+      undefined,
+      { memberId: newMemberId, connection },
     )
     return result.ok ? result.value : { ok: false, reason: orServerError(result.reason), memberId }
   }
 
-  async syncGroup(request: SyncGroupRequest): Promise<SyncGroupResponse> {
+  async syncGroup(request: SyncGroupRequest, connection?: MemberConnection): Promise<SyncGroupResponse> {
     if (request.groupId === '') return { ok: false, reason: 'invalid-group-id' }
-    const result = await this.#run<SyncGroupResponse>(request.groupId, (machine, now, ticket) =>
-      machine.classicProtocolOf(request.groupId).sync(request, ticket, now),
+    const result = await this.#run<SyncGroupResponse>(
+      request.groupId,
+      (machine, now, ticket) => machine.classicProtocolOf(request.groupId).sync(request, ticket, now),
+      undefined,
+      { memberId: request.memberId, connection },
     )
     // The rebalance was lost with the previous coordinator. This error makes older clients rejoin.
     if (!result.ok && result.reason === 'coordinator-load-in-progress') {
@@ -222,12 +252,13 @@ export class GroupCoordinator {
     return result.ok ? result.value : { ok: false, reason: orServerError(result.reason) }
   }
 
-  async heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse> {
+  async heartbeat(request: HeartbeatRequest, connection?: MemberConnection): Promise<HeartbeatResponse> {
     if (request.groupId === '') return { ok: false, reason: 'invalid-group-id' }
     const result = await this.#run<HeartbeatResponse>(
       request.groupId,
       (machine, now, ticket) => machine.classicProtocolOf(request.groupId).heartbeat(request, ticket, now),
       heartbeatMayBeStale,
+      { memberId: request.memberId, connection },
     )
     if (result.ok) return result.value
     // As Kafka does: a client that is told of the load would ask again at once, and its session is fresh after it anyway.
@@ -425,10 +456,18 @@ export class GroupCoordinator {
     groupId: string,
     decide: (machine: GroupMachine, now: Now, ticket: Ticket<T>) => Outcome<GroupRecord, GroupTimer>,
     mayBeStale?: MayBeStale<T>,
+    sender?: Sender,
   ): Promise<RuntimeResult<T>> {
     const partitionCount = this.#options.partitionCount()
     if (partitionCount === undefined) return Promise.resolve({ ok: false, reason: 'not-coordinator' })
-    return this.#runtime.run(partitionFor(groupId, partitionCount), groupId, decide, mayBeStale)
+    const partition = partitionFor(groupId, partitionCount)
+    const run = () => this.#runtime.run(partition, groupId, decide, mayBeStale)
+    return (sender && this.#connections?.observe(partition, groupId, sender, run)) ?? run()
+  }
+
+  #machineOf(groupId: string): GroupMachine | undefined {
+    const count = this.#options.partitionCount()
+    return count === undefined ? undefined : this.#runtime.machineOf(partitionFor(groupId, count))
   }
 
   #maxRecordBytes(groupId: string): number {

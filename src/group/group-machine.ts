@@ -8,6 +8,7 @@ import { ConsumerGroup } from './consumer/consumer-group.ts'
 import { ConsumerGroups } from './consumer/consumer-groups.ts'
 import { HostedClassicMembers } from './consumer/hosted-classic-members.ts'
 import { classicOnly, type GroupContext } from './context.ts'
+import { DisconnectedMembers, type Memberships } from './disconnected-members.ts'
 import { Effects, type GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupTable } from './group-table.ts'
@@ -26,12 +27,13 @@ const groupsPerTurn = 500
  * The groups of one partition of `__consumer_offsets`: pure, replayed from its records. `members` and `offsets` hold the rules,
  * this class the groups and what is common to both.
  */
-export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
+export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memberships {
   readonly members: ClassicGroups
   readonly consumers: ConsumerGroups
   readonly offsets: OffsetRules
   readonly shareMembers: ShareMembers
   readonly shareState: StateChanges
+  readonly disconnected: DisconnectedMembers
   readonly transactional: TransactionalState<GroupRecord> = {
     replay: (record, producerId) => this.#replayPending(record, producerId),
     end: (producerId, result) => this.#endTransaction(producerId, result),
@@ -51,6 +53,7 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
     this.consumers = new ConsumerGroups(consumer, context, this.#groups)
     this.#hostedMembers = new HostedClassicMembers(consumer, context, this.#groups, this.members)
     this.offsets = new OffsetRules(config, this.#groups, this.members, context)
+    this.disconnected = new DisconnectedMembers(config.disconnectedMemberGraceMs ?? Number.POSITIVE_INFINITY, this)
   }
 
   get groups(): Iterable<Group> {
@@ -77,6 +80,24 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
   /** The rules that serve the classic protocol for a group. A consumer group has classic members while it migrates. */
   classicProtocolOf(groupId: string): Pick<ClassicGroups, 'join' | 'sync' | 'heartbeat' | 'leave'> {
     return this.#groups.find(groupId, ConsumerGroup) === undefined ? this.members : this.#hostedMembers
+  }
+
+  kindOf(groupId: string, memberId: string): 'dynamic' | 'static' | undefined {
+    const group = this.#groups.get(groupId)
+    let instanceId: string | null | undefined
+    if (group instanceof ClassicGroup) instanceId = group.members.get(memberId)?.groupInstanceId
+    else if (group instanceof ConsumerGroup) instanceId = group.members.get(memberId)?.profile.instanceId
+    else if (group instanceof ShareGroup && group.members.has(memberId)) instanceId = null
+    if (instanceId === undefined) return undefined
+    return instanceId === null ? 'dynamic' : 'static'
+  }
+
+  expire(groupId: string, memberId: string, now: Now): Effects {
+    const classic = this.#groups.find(groupId, ClassicGroup)
+    if (classic !== undefined) return this.members.expire(classic, memberId, now)
+    const consumer = this.#groups.find(groupId, ConsumerGroup)
+    if (consumer !== undefined) return this.consumers.expire(consumer, memberId, now)
+    return this.shareMembers.onSessionTimer(groupId, memberId, now)
   }
 
   keyOf(record: GroupRecord): string {
@@ -165,6 +186,8 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
         return this.shareMembers.onSessionTimer(event.groupId, event.memberId, now)
       case 'consumer-member':
         return this.consumers.onMemberTimer(event.groupId, event.memberId, now)
+      case 'member-connection':
+        return this.disconnected.onTimer(event.groupId, event.memberId, now)
       case 'consumer-turn':
         return this.consumers.onNextTurn(now)
       case 'arm-sessions':

@@ -18,6 +18,7 @@
  *   waiting requests) is in memory only: after a move of the coordinator, members of a Stable group go on with a fresh
  *   session, and others find out by their next request that they must join again.
  * - A generation's number never goes back while the coordinator lives; after a move it is the last stored one.
+ * - A member is dropped before its session ends only by a rebalance timeout, or by the rule of `DisconnectedMembers`.
  * - At most one instance of a static member is in the group; any other is fenced.
  * - An offset in a transaction stays in `PendingOffsets` until its marker. Only this coordinator writes to `__consumer_offsets`.
  * - Each rebalance logs two lines: its cause with the responsible member, and the resulting generation.
@@ -31,7 +32,7 @@
  *
  * Differences from Kafka: a group gets its first record with its first assignment, not at its creation. Absent static
  * members are dropped when their session ends, never for a missing sync. The leader's preference breaks a tie between
- * protocols. A request that is replaced by a newer one of the same member is answered.
+ * protocols. A request that is replaced by a newer one of the same member is answered. A restarted member can be dropped early.
  *
  * Sources: Kafka's protocol guide, KIP-62, KIP-134, KIP-345, KIP-394, KIP-429, KIP-814, KIP-211, KIP-848, KIP-1251.
  */

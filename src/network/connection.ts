@@ -5,7 +5,14 @@ import type { ConnectionHost } from './connection-host.ts'
 import type { HandshakeQueue } from './handshake-queue.ts'
 import { InFlight, isRefusal, Request } from './in-flight.ts'
 import type { ListenerProbe } from './probe.ts'
-import type { Answer, CloseAnswer, ConnectionFacts, Conversation, ResponseLoan } from './request-handler.ts'
+import {
+  type Answer,
+  type CloseAnswer,
+  type ConnectionFacts,
+  type Conversation,
+  closedByClient,
+  type ResponseLoan,
+} from './request-handler.ts'
 import { RequestIntake } from './request-intake.ts'
 import type { ResponseAccount } from './response-memory.ts'
 import { ResponseWriter } from './response-writer.ts'
@@ -54,6 +61,7 @@ export class Connection implements ConnectionFacts {
   readonly localAddress: string
   readonly localPort: number
   readonly listenerName: string
+  readonly openedMs: number
   readonly loop: LoopClient
   readonly #host: ConnectionOwner
   readonly #socket: Socket
@@ -89,7 +97,8 @@ export class Connection implements ConnectionFacts {
     this.localAddress = socket.localAddress
     this.localPort = socket.localPort
     this.peer = addressText({ host: socket.remoteAddress, port: socket.remotePort })
-    this.#lastActiveMs = host.monotonic()
+    this.openedMs = host.monotonic()
+    this.#lastActiveMs = this.openedMs
     const memory = host.responses.open()
     const loop = host.scheduler.open(socket.remoteAddress)
     const intake = new RequestIntake(host, socket, this.#protocolAdvice, this.#onWaitOver)
@@ -419,7 +428,7 @@ export class Connection implements ConnectionFacts {
     this.#peerGoneMs ??= this.#host.monotonic()
     this.#writer.onClose()
     this.loop.endReads()
-    this.#abort.abort(isOver)
+    this.#abort.abort(this.#state === 'open' ? closedByClient : isOver)
     const waiting = this.#admission.request
     // A login matters only to the requests behind it.
     const hasSeveralRequests = this.#intake.hasMore || (waiting !== undefined && this.#inFlight.unanswered > 0)

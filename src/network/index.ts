@@ -54,6 +54,7 @@ export type {
   RequestHandler,
   ResponseLoan,
 } from './request-handler.ts'
+export { closedByClient } from './request-handler.ts'
 export type { ClientUsage } from './scheduling/accounts.ts'
 export type { LoopClient } from './scheduling/loop-client.ts'
 export { LoopScheduler } from './scheduling/loop-scheduler.ts'

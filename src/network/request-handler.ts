@@ -29,6 +29,9 @@ export interface Conversation {
   close?(): void
 }
 
+/** The reason of `ConnectionFacts.signal` if the client has closed or reset the connection, and the broker had not begun to. */
+export const closedByClient = 'The client has closed the connection'
+
 /** A connection as its handler sees it. */
 export interface ConnectionFacts {
   /** `127.0.0.1:53412`, for logs. */
@@ -39,6 +42,8 @@ export interface ConnectionFacts {
   readonly localPort: number
   /** Name of the listener that accepted it: 'PLAINTEXT'. */
   readonly listenerName: string
+  /** The time (monotonic, on this thread's clock) at which it was accepted. */
+  readonly openedMs: number
   /** The client's verified certificate, if it showed one. */
   readonly peerCertificate?: X509Certificate | undefined
   /** The client is this node's own console, connected in memory. It needs no login and no permissions. */

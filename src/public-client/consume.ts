@@ -23,6 +23,8 @@ import type { ConsumedRecord } from './record-types.ts'
 /** Kafka's default. In the consumer protocol the broker decides. */
 const defaultSessionTimeoutMs = 45_000
 const defaultMaxRecords = 500
+/** A consumer that has got no partition within this time says why that may be. */
+const partitionWaitWarningMs = 10_000
 const assignmentChannel = channel('rookery.client.assignment')
 
 /** The consumers and readers of one client. */
@@ -70,13 +72,14 @@ export class Consumers {
       throwIfAborted()
       const prepared = await prepare(this.#host, options, throwIfAborted)
       throwIfAborted()
-      const { engine, writer } = engineOf(this.#host, options, handler, prepared)
+      const { engine, writer, waitWarning } = engineOf(this.#host, options, handler, prepared)
       const stop = () => engine.stop()
       for (const signal of signals) signal.addEventListener('abort', stop)
       const done = engine
         .run()
         .finally(async () => {
           for (const signal of signals) signal.removeEventListener('abort', stop)
+          waitWarning.cancel()
           await writer?.close()
           this.#running.delete(engine)
         })
@@ -117,7 +120,12 @@ function engineOf(
   const report = (error: unknown, record?: LazyRecord) => reportTo(options, error, record)
   const onProblem = (error: unknown) => report(clientErrorOf(error))
   const writer = exactlyOnce === true ? new TransactionWriter(cluster, host.sending.producerOptions) : undefined
-  const engine = new GroupConsumer({
+  const waitWarning = cluster.platform.timers.set(partitionWaitWarningMs, () => {
+    // A missing topic and an outage are reported by themselves.
+    if (subscription.partitions.length > 0 && ['running', 'rebalancing'].includes(engine.status().state))
+      warnOfWait(group)
+  })
+  const engine: GroupConsumer = new GroupConsumer({
     cluster,
     groupId: group,
     subscription,
@@ -133,12 +141,21 @@ function engineOf(
     onLostPosition: async (loss) => startAfter(loss, options, onProblem),
     onFenced: onProblem,
     onChange: (owned) => {
+      if (owned.length > 0) waitWarning.cancel()
       const kept = owned.filter(({ drained }) => drained === undefined)
       const partitions = kept.map(({ place: { topic, partition } }) => ({ topic, partition }))
       assignmentChannel.publish({ group, partitions })
     },
   })
-  return { engine, writer }
+  return { engine, writer, waitWarning }
+}
+
+/** This is no error, since a spare consumer rightly has no partition. So it doesn't go to `onError`, which may end the program. */
+function warnOfWait(group: string): void {
+  process.emitWarning(
+    `Group ${group} has given this consumer no partition in ${partitionWaitWarningMs / 1000} s. Other members may hold them all: one that ended without close() keeps its partitions until its session ends. \`${suggested`rookery groups describe ${group}`}\` lists the members`,
+    'ConsumerWarning',
+  )
 }
 
 function consumerOf({ cluster }: ConsumerHost, engine: GroupConsumer, ended: Promise<void>): Consumer {
@@ -190,10 +207,8 @@ function startAfter(loss: LostPositionError, options: AnyConsumeOptions, onProbl
 function reportTo({ group, onError }: AnyConsumeOptions, error: unknown, record: LazyRecord | undefined): void {
   const warn = (problem: unknown) => {
     const text = problem instanceof ClientError ? problem.message : inspect(problem)
-    process.emitWarning(
-      `Group ${group}${record === undefined ? '' : `, record ${recordName(record)}`}: ${text}`,
-      'ConsumerWarning',
-    )
+    const subject = `Group ${group}${record === undefined ? '' : `, record ${recordName(record)}`}`
+    process.emitWarning(text.startsWith(`${subject} `) ? text : `${subject}: ${text}`, 'ConsumerWarning')
   }
   try {
     if (onError === undefined) warn(error)

@@ -28,14 +28,20 @@ export const consumerGroupHeartbeat = defineApi({
     const heartbeat = () =>
       services.groups.consumerGroupHeartbeat(
         { ...request, clientId: clientId ?? '', clientHost: `/${connection.remoteAddress}` },
-        { viewerId: `${connection.remoteAddress} ${principal.type}:${principal.name}`, permissions, isLibrdkafka },
+        {
+          viewerId: `${connection.remoteAddress} ${principal.type}:${principal.name}`,
+          permissions,
+          isLibrdkafka,
+          connection,
+        },
         apiVersion === 0,
       )
     const mayGrow = request.memberEpoch === 0 || (request.memberEpoch > 0 && request.subscribedTopicRegex !== null)
     const result = await (mayGrow ? withinGroupBudget(context, request.groupId, heartbeat) : heartbeat())
     if (typeof result === 'string') return { body: refused(ErrorCode.POLICY_VIOLATION, result) }
     if (!result.ok) return { body: refused(errorCodeOf(result.reason), result.message) }
-    const { memberId, memberEpoch, heartbeatIntervalMs, assignment } = result
+    const { memberId, memberEpoch, assignment } = result
+    const heartbeatIntervalMs = services.groups.heartbeatIntervalOf(request.groupId, result.heartbeatIntervalMs)
     return {
       body: {
         errorCode: ErrorCode.NONE,

@@ -8,8 +8,8 @@ export const heartbeat = defineApi({
   versions: { min: 0, max: 4 },
   access: { group: 'read' },
   brief: true,
-  async handle(request, { services }) {
-    const beat = await services.groups.heartbeat(request)
+  async handle(request, { connection, services }) {
+    const beat = await services.groups.heartbeat(request, connection)
     return { body: { errorCode: beat.ok ? 0 : errorCodeOf(beat.reason) } }
   },
   errorResponse: (_request, errorCode) => ({ errorCode }),

@@ -28,20 +28,23 @@ export const joinGroup = defineApi({
     if (waits !== undefined && (await waits))
       return { body: refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, '', apiVersion) }
     const joined = await withinGroupBudget(context, groupId, () =>
-      services.groups.joinGroup({
-        groupId,
-        memberId,
-        groupInstanceId,
-        clientId: clientId ?? '',
-        clientHost: `/${connection.remoteAddress}`,
-        sessionTimeoutMs,
-        rebalanceTimeoutMs,
-        protocolType,
-        protocols,
-        requireKnownMemberId: apiVersion >= 4,
-        supportsSkippingAssignment: apiVersion >= 9,
-        reason: request.reason,
-      }),
+      services.groups.joinGroup(
+        {
+          groupId,
+          memberId,
+          groupInstanceId,
+          clientId: clientId ?? '',
+          clientHost: `/${connection.remoteAddress}`,
+          sessionTimeoutMs,
+          rebalanceTimeoutMs,
+          protocolType,
+          protocols,
+          requireKnownMemberId: apiVersion >= 4,
+          supportsSkippingAssignment: apiVersion >= 9,
+          reason: request.reason,
+        },
+        connection,
+      ),
     )
     if (typeof joined === 'string') return { body: refused(ErrorCode.POLICY_VIOLATION, memberId, apiVersion) }
     if (!joined.ok) return { body: refused(errorCodeOf(joined.reason), joined.memberId, apiVersion) }

@@ -34,7 +34,7 @@ export const shareGroupHeartbeat = defineApi({
     }
     const client = { clientId: clientId ?? '', clientHost: `/${connection.remoteAddress}` }
     const mayRead = (topic: string) => permissions.authorize('read', 'topic', topic)
-    const heartbeat = () => services.shareGroups.heartbeat({ ...request, ...client, mayRead })
+    const heartbeat = () => services.shareGroups.heartbeat({ ...request, ...client, mayRead }, connection)
     const response = await (request.memberEpoch === 0
       ? withinGroupBudget(context, request.groupId, heartbeat)
       : heartbeat())
@@ -43,7 +43,7 @@ export const shareGroupHeartbeat = defineApi({
     if (!response.ok) return { body: refused(refusalFields(response)) }
     const { memberEpoch, assignment } = response
     // librdkafka also takes the interval as a timeout, so it never gets the short one of a pending assignment.
-    const heartbeatIntervalMs =
+    const intervalMs =
       session.isLibrdkafka && memberEpoch > 0
         ? services.groupSettings(request.groupId).shareHeartbeatIntervalMs
         : response.heartbeatIntervalMs
@@ -52,7 +52,7 @@ export const shareGroupHeartbeat = defineApi({
         errorCode: ErrorCode.NONE,
         memberId: request.memberId,
         memberEpoch,
-        heartbeatIntervalMs,
+        heartbeatIntervalMs: services.groups.heartbeatIntervalOf(request.groupId, intervalMs),
         assignment: assignment && { topicPartitions: assignment },
       },
     }

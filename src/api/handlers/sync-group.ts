@@ -14,10 +14,10 @@ export const syncGroup = defineApi({
   versions: { min: 0, max: 5 },
   access: { group: 'read' },
   brief: true,
-  async handle(request, { apiVersion, services }) {
+  async handle(request, { apiVersion, connection, services }) {
     const isNamed = request.protocolType !== null && request.protocolName !== null
     if (apiVersion >= 5 && !isNamed) return { body: refused(ErrorCode.INCONSISTENT_GROUP_PROTOCOL) }
-    const synced = await services.groups.syncGroup(request)
+    const synced = await services.groups.syncGroup(request, connection)
     if (!synced.ok) return { body: refused(errorCodeOf(synced.reason)) }
     const { protocolType, protocolName, assignment } = synced
     return { body: { errorCode: 0, protocolType, protocolName, assignment } }

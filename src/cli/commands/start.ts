@@ -12,9 +12,11 @@ import { showRecovery } from '../start/recovery-progress.ts'
 import { schemaRegistryBannerLines, schemaRegistryOverrides } from '../start/schema-registry.ts'
 import {
   ignoredBannerLines,
+  laptopDefaults,
   logSettings,
   readSettings,
   type StartOptions,
+  servesOnlyThisMachine,
   warnOfOpenListeners,
 } from '../start/settings.ts'
 import { reportStartToSystemd } from '../start/systemd.ts'
@@ -35,7 +37,9 @@ async function serve(options: StartOptions): Promise<void> {
       ...(options.port === undefined ? [] : portOverrides(parsed, options.port)),
       ...schemaRegistryOverrides(parsed, options.schemaRegistry),
     ]
-    return ofFlags.length === 0 ? parsed : parseConfig({ ...input, overrides: [...input.overrides, ...ofFlags] })
+    if (ofFlags.length === 0 && !servesOnlyThisMachine(parsed)) return parsed
+    const defaults = { ...(servesOnlyThisMachine(parsed) && laptopDefaults), ...input.defaults }
+    return parseConfig({ ...input, defaults, overrides: [...input.overrides, ...ofFlags] })
   })
   const { config } = settings
   if (options.check === true) return await (await import('../start/check.ts')).checkStart(config)

@@ -86,6 +86,14 @@ function lastByName<T extends { readonly name: string }>(declared: readonly T[])
   return [...new Map(declared.map((each) => [each.name, each])).values()]
 }
 
+/** Defaults for a node that `servesOnlyThisMachine`. Its consumers are restarted at every save, and no network resets their connections. */
+export const laptopDefaults = { 'group.disconnected.member.grace.ms': 2000 }
+
+/** True for a single node that listens only on loopback. */
+export function servesOnlyThisMachine({ isAlone, listeners }: ParsedConfig): boolean {
+  return isAlone && listeners.every(({ host }) => isLoopback(host))
+}
+
 export function logSettings(config: ParsedConfig, logger: Logger, format: 'human' | 'json'): void {
   const { unused, controllerListeners, isAlone } = config
   for (const warning of config.warnings) logger.warn({ warning }, 'check this setting')

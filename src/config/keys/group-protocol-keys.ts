@@ -15,6 +15,11 @@ export const groupProtocolKeys = {
     oneOf: ['classic', 'consumer', 'share', 'streams'],
     doc: 'Without consumer in this list, group.protocol=consumer is refused. Classic and share groups are always served, and Streams groups never',
   }),
+  groupDisconnectedMemberGraceMs: int('group.disconnected.member.grace.ms', {
+    default: -1,
+    min: -1,
+    doc: 'A group member whose client has closed its connection is removed after this long without a heartbeat, if a new member has connected and joined since; -1 waits for the session timeout. 2000 for a single node of rookery start that listens only on loopback. Only Rookery has this key',
+  }),
 
   groupConsumerAssignors: list('group.consumer.assignors', {
     default: ['uniform', 'range'],

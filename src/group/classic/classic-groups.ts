@@ -474,9 +474,16 @@ export class ClassicGroups {
     } else if (member.sessionEndMs > now.monotonicMs) {
       this.#touch(group, member, effects, member.sessionEndMs - now.monotonicMs)
     } else {
-      this.#drop(group, member, effects)
-      this.#onMembersGone(group, { reason: 'session-expired', memberId }, effects)
+      return this.expire(group, memberId, now)
     }
+    return effects
+  }
+
+  /** Ends the session of a member of the group. */
+  expire(group: ClassicGroup, memberId: string, now: Now): Effects {
+    const effects = new Effects(now)
+    this.#drop(group, group.members.get(memberId)!, effects)
+    this.#onMembersGone(group, { reason: 'session-expired', memberId }, effects)
     return effects
   }
 

@@ -13,6 +13,7 @@ import { isStorable } from '../../protocol/index.ts'
 import { type Permissions, unrestricted } from '../../security/index.ts'
 import type { GroupContext } from '../context.ts'
 import { type Effects, shown } from '../effects.ts'
+import type { MemberConnection, Sender } from '../member-connections.ts'
 import type { ConsumerGroups } from './consumer-groups.ts'
 import { TopicPatterns } from './topic-patterns.ts'
 import {
@@ -38,6 +39,7 @@ interface ConsumerCoordinatorOptions {
     groupId: string,
     decide: (groups: ConsumerGroups, now: Now, ticket: Ticket<T>) => Effects,
     mayBeStale: MayBeStale<T>,
+    sender?: Sender,
   ) => Promise<RuntimeResult<T>>
   readonly newMemberId: () => string
   /** True if members may be gone because of a test's reset or manual clock. */
@@ -51,6 +53,7 @@ export interface Viewer {
   readonly permissions: Permissions
   /** librdkafka uses the interval as the timeout of its next heartbeat. A replicated write may take more than 100 ms. */
   readonly isLibrdkafka?: boolean
+  readonly connection?: MemberConnection
 }
 
 /** The interval while a group rebalances. A large group gets 1 ms for each member, which is 1,000 heartbeats a second. */
@@ -117,6 +120,7 @@ export class ConsumerCoordinator {
       groupId,
       (groups, now, ticket) => groups.heartbeat(request, this.#viewOf(viewer), ticket, now),
       heartbeatMayBeStale,
+      { memberId: request.memberId, connection: viewer.connection },
     )
     if (!result.ok) {
       if (result.reason !== 'record-too-large') return { ok: false, reason: result.reason }

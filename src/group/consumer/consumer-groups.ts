@@ -242,6 +242,12 @@ export class ConsumerGroups {
     return effects
   }
 
+  /** Ends the session of a member of the group. */
+  expire(group: ConsumerGroup, memberId: string, now: Now): Effects {
+    group.members.get(memberId)!.sessionEndMs = now.monotonicMs
+    return this.onMemberTimer(group.groupId, memberId, now)
+  }
+
   onNextTurn(now: Now): Effects {
     this.#removalsInTurn = 0
     return new Effects(now)

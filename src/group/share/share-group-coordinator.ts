@@ -13,6 +13,7 @@ import { isStorable } from '../../protocol/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { type Effects, shown } from '../effects.ts'
 import type { GroupMachine } from '../group-machine.ts'
+import type { MemberConnection, Sender } from '../member-connections.ts'
 import type { DeleteGroupResponse } from '../types.ts'
 import type { PartitionCounts } from './share-group.ts'
 import { type Deletion, type Initialization, indexes } from './state-changes.ts'
@@ -55,7 +56,7 @@ type Decide<T> = (machine: GroupMachine, now: Now, ticket: Ticket<T>) => Effects
 interface Host {
   readonly platform: Pick<Platform, 'timers'>
   readonly logger: Logger
-  run<T>(groupId: string, decide: Decide<T>, mayBeStale?: MayBeStale<T>): Promise<RuntimeResult<T>>
+  run<T>(groupId: string, decide: Decide<T>, mayBeStale?: MayBeStale<T>, sender?: Sender): Promise<RuntimeResult<T>>
 }
 
 /** The result for each topic that a change touched: its error, or undefined for success. */
@@ -93,7 +94,7 @@ export class ShareGroupCoordinator {
   }
 
   /** Does not wait for missing state. The member is told to come back soon, and gets its partitions then. */
-  async heartbeat(request: ShareHeartbeatRequest): Promise<ShareHeartbeatResponse> {
+  async heartbeat(request: ShareHeartbeatRequest, connection?: MemberConnection): Promise<ShareHeartbeatResponse> {
     const message = faultOf(request)
     if (message !== undefined) return { ok: false, reason: 'invalid-request', message }
     const { groupId } = request
@@ -105,6 +106,7 @@ export class ShareGroupCoordinator {
       (machine, now, ticket) =>
         machine.shareMembers.heartbeat({ ...request, clientId }, this.#options.maxSize, ticket, now),
       heartbeatMayBeStale,
+      { memberId: request.memberId, connection },
     )
     if (response.ok && response.lacksState && !this.#changes.has(groupId)) {
       void this.#inOrder(groupId, () => this.#initializeSubscribed(request))
@@ -246,8 +248,13 @@ export class ShareGroupCoordinator {
     return done
   }
 
-  async #decide<T>(groupId: string, decide: Decide<T>, mayBeStale?: MayBeStale<T>): Promise<T | ShareRefused> {
-    const result = await this.#host.run(groupId, decide, mayBeStale)
+  async #decide<T>(
+    groupId: string,
+    decide: Decide<T>,
+    mayBeStale?: MayBeStale<T>,
+    sender?: Sender,
+  ): Promise<T | ShareRefused> {
+    const result = await this.#host.run(groupId, decide, mayBeStale, sender)
     return result.ok ? result.value : refusedFor(result.reason)
   }
 

@@ -148,6 +148,8 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
       minSessionTimeoutMs: values.groupMinSessionTimeoutMs,
       maxSessionTimeoutMs: values.groupMaxSessionTimeoutMs,
       initialRebalanceDelayMs: values.groupInitialRebalanceDelayMs,
+      disconnectedMemberGraceMs:
+        values.groupDisconnectedMemberGraceMs < 0 ? undefined : values.groupDisconnectedMemberGraceMs,
       groupMaxSize: values.groupMaxSize,
       offsetMetadataMaxBytes: values.offsetMetadataMaxBytes,
       offsetsRetentionMs: values.offsetsRetentionMinutes * 60_000,

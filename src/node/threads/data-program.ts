@@ -298,7 +298,7 @@ class DataThread {
       threads: loop.usage,
     })
     const { listeners } = parts.serve(
-      { services, forwarding: forwardingTo(first) },
+      { services, forwarding: forwardingTo(first, platform.clock) },
       {
         guard: (handler) => this.#gate.guard(handler),
         // The first thread counts the connections.

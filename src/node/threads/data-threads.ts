@@ -190,7 +190,8 @@ export class DataThreads implements NodeThreads {
   }
 
   async openDataPlanes(dispatcher: Dispatcher, scheduler: LoopScheduler): Promise<void> {
-    this.#serve(() => forwardCalls(scheduler, (connection) => dispatcher.openForwarded(connection)))
+    const { clock } = this.#options.platform
+    this.#serve(() => forwardCalls(scheduler, clock, (connection) => dispatcher.openForwarded(connection)))
     await allFinished(this.#others.map((other) => other.call('openDataPlane')))
   }
 

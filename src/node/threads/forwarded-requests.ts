@@ -9,26 +9,29 @@ import {
   type LoopScheduler,
   requestKindOf,
 } from '../../network/index.ts'
+import type { Clock } from '../../platform/index.ts'
 import type { FirstThreadCalls, SentAnswer, SentFacts } from './thread-calls.ts'
 
 type ForwardCalls = Pick<FirstThreadCalls, 'forward' | 'endForwarding'>
 
 /** The data thread's end. */
-export function forwardingTo(first: Remote<ForwardCalls>): Forwarding {
+export function forwardingTo(first: Remote<ForwardCalls>, clock: Clock): Forwarding {
   let lastId = 0
   return (connection) => {
     const id = ++lastId
     let isKnown = false
     return async (frame, client) => {
       const { peer, remoteAddress, localAddress, localPort, listenerName, signal } = connection
-      const facts = isKnown ? undefined : { peer, remoteAddress, localAddress, localPort, listenerName }
+      const facts = isKnown
+        ? undefined
+        : { peer, remoteAddress, localAddress, localPort, listenerName, ageMs: clock.monotonic() - connection.openedMs }
       // The response counts against this thread's memory when it is here. Until then the loan only sizes it.
       const loan = connection.lendResponseBytes(Number.MAX_SAFE_INTEGER)
       loan.giveBack()
       const answer = first.call('forward', id, facts, ownCopy(frame), client, loan.bytes)
       const end = (): void => {
         isKnown = false
-        first.tell('endForwarding', id)
+        first.tell('endForwarding', id, String(signal.reason))
       }
       // A request that waited for the metadata may begin after its connection has closed.
       if (signal.aborted) end()
@@ -51,9 +54,13 @@ interface Forwarded {
 }
 
 /** The first thread's end, for one data thread. */
-export function forwardCalls(scheduler: LoopScheduler, open: (connection: ConnectionFacts) => Forward): ForwardCalls {
+export function forwardCalls(
+  scheduler: LoopScheduler,
+  clock: Clock,
+  open: (connection: ConnectionFacts) => Forward,
+): ForwardCalls {
   const connections = new Map<number, Forwarded>()
-  const add = (id: number, facts: SentFacts): void => {
+  const add = (id: number, { ageMs, ...facts }: SentFacts): void => {
     const aborter = new AbortController()
     // The data thread counts the connection and its traffic.
     const loop = scheduler.open(facts.remoteAddress, { isConnection: false })
@@ -64,6 +71,7 @@ export function forwardCalls(scheduler: LoopScheduler, open: (connection: Connec
       loanBytes: 1,
       forward: open({
         ...facts,
+        openedMs: clock.monotonic() - ageMs,
         loop,
         signal: aborter.signal,
         lendResponseBytes: (maxBytes) => ({
@@ -88,8 +96,8 @@ export function forwardCalls(scheduler: LoopScheduler, open: (connection: Connec
       forwarded.loanBytes = loanBytes
       return sentAnswer(await forwarded.forward(asBuffer(frame), client))
     },
-    endForwarding(id) {
-      connections.get(id)?.aborter.abort('The connection accepts no more requests')
+    endForwarding(id, reason) {
+      connections.get(id)?.aborter.abort(reason)
       connections.get(id)?.loop.close()
       connections.delete(id)
     },

@@ -96,7 +96,7 @@ export interface FirstThreadCalls
     loanBytes: number,
   ): Promise<SentAnswer>
   /** The connection's signal was aborted. No request follows. */
-  endForwarding(connectionId: number): void
+  endForwarding(connectionId: number, reason: string): void
   /** The socket that came with this id has closed. */
   onSocketClosed(socketId: number): void
 }
@@ -146,7 +146,13 @@ export interface SocketNote {
   readonly entrance: Entrance
 }
 
-export type SentFacts = Pick<ConnectionFacts, 'peer' | 'remoteAddress' | 'localAddress' | 'localPort' | 'listenerName'>
+export type SentFacts = Pick<
+  ConnectionFacts,
+  'peer' | 'remoteAddress' | 'localAddress' | 'localPort' | 'listenerName'
+> & {
+  /** The time since the connection was accepted. The threads' monotonic clocks differ. */
+  readonly ageMs: number
+}
 
 export type SentAnswer =
   | 'none'

@@ -455,6 +455,7 @@ class FakeLogDirectories implements LogDirectories {
 
 /** Records what it was asked and gives what the test set; refuses like a broker that coordinates nothing. */
 class FakeGroups implements GroupService {
+  readonly heartbeatIntervalOf = (_groupId: string, intervalMs: number) => intervalMs
   readonly sizeBytesOf = () => undefined
   readonly asked: { readonly method: GroupMethod; readonly request: unknown }[] = []
   readonly answers: Partial<GroupAnswers> = {}
@@ -593,6 +594,7 @@ export function harness(options: { readonly overrides?: Readonly<Record<string, 
       localAddress: '192.168.1.5',
       localPort: 9092,
       listenerName: 'PLAINTEXT',
+      openedMs: 0,
       signal: new AbortController().signal,
       destroy: () => undefined,
       lendResponseBytes: (maxBytes) => ({ bytes: maxBytes, giveBack: () => undefined }),

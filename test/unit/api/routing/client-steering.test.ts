@@ -48,6 +48,7 @@ function setUp() {
       localAddress: '10.0.0.1',
       localPort: 9092,
       listenerName: 'PLAINTEXT',
+      openedMs: 0,
       isInProcess,
       signal: new AbortController().signal,
       destroy: () => {

@@ -67,6 +67,7 @@ describe('the declared keys', () => {
     expect(own.toSorted()).toEqual(
       [
         'client.steering.enable',
+        'group.disconnected.member.grace.ms',
         'log.local.min.free.percent',
         'log.retention.share.extension.ms',
         'remote.log.copy.interval.ms',
