@@ -1,6 +1,9 @@
 /** Dead letters in the broker's format (KIP-1191), with the error's text, for the queue's worker and the consumer. */
+
 import { inspect } from 'node:util'
+import { exposedHeadersOf, filterHeaders, withHeaders } from '../protocol/index.ts'
 import type { FetchedRecord } from './consumer/batches.ts'
+import { LazyRecord } from './consumer/lazy-record.ts'
 import type { OutgoingRecord } from './producer/index.ts'
 import { deadLetterPrefix } from './queue-topics.ts'
 
@@ -15,11 +18,13 @@ const maxMessageLength = 2000
 const maxStackLength = 8000
 
 export function deadLetterOf(
-  { topic, partition, offset, timestamp, key, value, headers: ownHeaders }: FetchedRecord,
+  record: FetchedRecord,
   group: string,
   deliveryCount: number,
   { message, stack }: Failure,
 ): OutgoingRecord {
+  const { topic, partition, offset, timestamp, key, value } = record
+  const ownHeaders = record instanceof LazyRecord ? LazyRecord.headersOf(record) : exposedHeadersOf(record)
   const fields = {
     topic,
     partition,
@@ -31,10 +36,10 @@ export function deadLetterOf(
     // The broker's letters lack this one. It tells `queues retry` that the letter has the job's headers.
     timestamp,
   }
-  const headers = [
-    ...ownHeaders.filter((header) => !header.key.startsWith(deadLetterPrefix)),
-    ...Object.entries(fields).map(([name, text]) => ({ key: deadLetterPrefix + name, value: Buffer.from(`${text}`) })),
-  ]
+  const headers = withHeaders(
+    filterHeaders(ownHeaders, (name) => !name.startsWith(deadLetterPrefix)),
+    Object.entries(fields).map(([name, text]) => ({ key: deadLetterPrefix + name, value: Buffer.from(`${text}`) })),
+  )
   return { key, value, headers }
 }
 
@@ -45,7 +50,7 @@ export function deadLetterTopicOf(group: string): string {
 /** A letter that only points to its record, for one that is too large to copy. A retry reads the record itself. */
 export function withoutCopy({ headers = [] }: OutgoingRecord): OutgoingRecord {
   const isKept = (name: string) => name.startsWith(deadLetterPrefix) && name !== `${deadLetterPrefix}timestamp`
-  return { key: null, value: null, headers: headers.filter(({ key }) => isKept(key)) }
+  return { key: null, value: null, headers: filterHeaders(headers, isKept) }
 }
 
 export function failureOf(reason: unknown, fallback: string): Failure {

@@ -1,8 +1,8 @@
 import { maxTimerMs, partitionName, type TopicPartition } from '../base/index.ts'
-import { type BatchView, readRecords } from '../protocol/index.ts'
+import type { BatchView } from '../protocol/index.ts'
 import { Alarm } from './alarm.ts'
 import type { Cluster } from './cluster.ts'
-import { type FetchedBatch, type FetchedRecord, located, type Slice, visibleRecords } from './consumer/batches.ts'
+import { type FetchedBatch, type FetchedRecord, type Slice, type SliceSize, slicesOf } from './consumer/batches.ts'
 import { Feed, LostPositionError, positionAt } from './consumer/feed.ts'
 import { Prefetcher } from './consumer/prefetcher.ts'
 import { earliest, listOffsets } from './offsets.ts'
@@ -33,8 +33,7 @@ interface Position extends TopicPartition {
   readonly endOffset: number
 }
 
-const sliceRecords = 256
-const sliceBytes = 256 * 1024
+const smallSlice: SliceSize = { records: 256, bytes: 256 * 1024 }
 
 /** Reads ranges for the command line, the console and the registry, as plain records and over the cluster's own connections. */
 export class Fetcher {
@@ -121,14 +120,20 @@ export class Fetcher {
   async #handOver(position: Position, batches: readonly FetchedBatch[]): Promise<void> {
     const { slicing } = this.#handlers
     if (slicing === undefined) {
-      await this.#offer(position, visibleRecords(batches, position))
+      for (const slice of slicesOf(batches, position)) {
+        await this.#offer(position, slice)
+        if (this.#isStopped || position.nextOffset >= position.endOffset) return
+      }
       return
     }
-    for await (const slice of slicesOf(batches, position, slicing)) {
-      if (this.#isStopped) return
-      await this.#offer(position, slice)
-      await slicing.pause()
-      if (position.nextOffset >= position.endOffset) return
+    for (const fetched of batches) {
+      const unpacked = fetched.isVisible ? await slicing.unpack(fetched.batch, position) : undefined
+      for (const slice of slicesOf([fetched], position, () => unpacked, smallSlice)) {
+        if (this.#isStopped) return
+        await this.#offer(position, slice)
+        await slicing.pause()
+        if (position.nextOffset >= position.endOffset) return
+      }
     }
   }
 
@@ -149,25 +154,4 @@ export async function resumeOffset(
   const next = divergesAt ?? (await listOffsets(cluster, [place], earliest)).get(partitionName(place)) ?? 0
   handlers.onOutOfRange(place, Math.max(0, offset), next)
   return next
-}
-
-/** `visibleRecords` in small parts. */
-async function* slicesOf(
-  batches: readonly FetchedBatch[],
-  place: TopicPartition,
-  { unpack }: Slicing,
-): AsyncGenerator<Slice> {
-  for (const { batch, isVisible } of batches) {
-    const records: FetchedRecord[] = []
-    let size = 0
-    const unpacked = isVisible ? await unpack(batch, place) : undefined
-    for (const record of unpacked === undefined ? [] : readRecords(batch, unpacked)) {
-      records.push(located(record, place, batch))
-      size += (record.key?.length ?? 0) + (record.value?.length ?? 0)
-      if (records.length < sliceRecords && size < sliceBytes) continue
-      yield { records: records.splice(0), nextOffset: record.offset + 1 }
-      size = 0
-    }
-    yield { records, nextOffset: batch.lastOffset + 1 }
-  }
 }

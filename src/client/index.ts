@@ -166,7 +166,7 @@ export {
   defaultTimeoutMs,
 } from './connect-options.ts'
 export { BrokerConnection, clientSoftware } from './connection.ts'
-export { type FetchedRecord, recordsOf } from './consumer/batches.ts'
+export { batchesOf, type FetchedRecord, slicesOf } from './consumer/batches.ts'
 export { statusOf } from './consumer-status.ts'
 export { deadLetterOf, deadLetterTopicOf, type Failure, failureOf, withoutCopy } from './dead-letter.ts'
 export {
@@ -224,7 +224,7 @@ export {
   groupSettingsOf,
   scheduleTargetFault,
 } from './queue-topics.ts'
-export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
+export { badField, headerTexts, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'
 export {

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { isBase64, plainJsonValue, UsageError } from '../base/index.ts'
-import type { RecordInput } from '../protocol/index.ts'
+import type { HeaderInput, RecordHeader, RecordHeaders } from '../protocol/index.ts'
 import type { FetchedRecord } from './consumer/batches.ts'
 
 /** Bytes that are not UTF-8 are in `valueBase64`, and `value` is absent. */
@@ -17,6 +17,25 @@ export interface RecordJson extends ValueJson {
   readonly key?: string | null
   readonly keyBase64?: string
   readonly headers?: readonly (ValueJson & { readonly key: string })[]
+  /** The number of headers beyond `maxPrintedHeaders`. Absent if `headers` has them all. */
+  readonly omittedHeaders?: number
+}
+
+/** A command prints this many headers of a record. An uncompressed batch of the default 1 MiB holds half as many. */
+export const maxPrintedHeaders = 1_000_000
+
+/** The printed form of each header up to `maxPrintedHeaders`. */
+function printedHeaders<Printed>(headers: RecordHeaders, print: (header: RecordHeader) => Printed): Printed[] {
+  const printed: Printed[] = []
+  for (const header of headers) if (printed.push(print(header)) === maxPrintedHeaders) break
+  return printed
+}
+
+/** A text for each printed header, and a last one that counts the headers that are left out. */
+export function headerTexts(headers: RecordHeaders, textOf: (header: RecordHeader) => string): string[] {
+  const texts = printedHeaders(headers, textOf)
+  if (texts.length < headers.length) texts.push(`(and ${headers.length - texts.length} more headers)`)
+  return texts
 }
 
 export function recordJson({ topic, partition, offset, timestamp, key, value, headers }: FetchedRecord): RecordJson {
@@ -29,7 +48,8 @@ export function recordJson({ topic, partition, offset, timestamp, key, value, he
     ...shownBytes('value', value),
     ...(headers.length === 0
       ? {}
-      : { headers: headers.map((each) => ({ key: each.key, ...shownBytes('value', each.value) })) }),
+      : { headers: printedHeaders(headers, (each) => ({ key: each.key, ...shownBytes('value', each.value) })) }),
+    ...(headers.length > maxPrintedHeaders && { omittedHeaders: headers.length - maxPrintedHeaders }),
   }
 }
 
@@ -41,7 +61,7 @@ function shownBytes(name: string, bytes: Buffer | null): Record<string, string |
 interface RecordContent {
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers: NonNullable<RecordInput['headers']>
+  readonly headers: readonly HeaderInput[]
 }
 
 /** The reverse of `recordJson`; parse with `parseExactJson`. `place` names the record in errors. Throws `UsageError`. */
@@ -70,7 +90,7 @@ function textBytes(value: unknown): Buffer | null {
 }
 
 /** A list as `recordJson` writes it, or an object of names and texts. */
-function headersOf(value: unknown, place: string): NonNullable<RecordInput['headers']> {
+function headersOf(value: unknown, place: string): readonly HeaderInput[] {
   if (value === undefined || value === null) return []
   const allowed = 'an object of strings, or a list of {"key", "value"}'
   if (typeof plainJsonValue(value) !== 'object') throw badField(place, 'headers', allowed)

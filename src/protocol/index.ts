@@ -18,6 +18,7 @@
  * - `walkRecords`     validates the record framing of a produced batch, without allocating per record.
  * - `walkCompressed`  does the same while it decompresses.
  * - `openRecordBytes`, `readRecords`  unpack, and iterate.
+ * - `RecordHeaders`   a list, or for many headers their bytes; `lastHeader` and its neighbours work on both.
  * - `RecordCursor`    walks stored records without an object for any, and copies them.
  * - `buildBatch`, `buildControlBatch`  for coordinators, the command line and tests.
  *
@@ -63,11 +64,31 @@ export {
 export { GrowingBatch, partLength, type RecordPart, type RecordParts, setPart } from './batches/growing-batch.ts'
 export { maxRebaseGrowthBytes, RecordCursor } from './batches/record-cursor.ts'
 export {
+  copyHeaders,
+  EncodedHeaders,
+  encodedSizeOf,
+  encodeHeaders,
+  exposedHeadersOf,
+  exposeHeaders,
+  filterHeaders,
+  firstHeader,
+  type HeaderInput,
+  hasHeaderValue,
+  headerList,
   headersAt,
+  headersSizeOf,
+  isRepeatedHeader,
+  lastHeader,
+  leadingHeaders,
+  type RecordHeader,
+  type RecordHeaders,
+  withHeaders,
+  withoutHeaders,
+} from './batches/record-headers.ts'
+export {
   type KafkaRecord,
   openRecordBytes,
   type RecordContent,
-  type RecordHeader,
   readRecords,
   walkRecords,
 } from './batches/records.ts'

@@ -81,7 +81,7 @@ export function jobRecordOf(value: unknown, given: unknown, owner: string, defau
 export function withHeaders(job: JobRecord, before: object, after: unknown): JobRecord {
   const problems = headerProblems(after, true)
   if (problems.length > 0) throw invalid(problems)
-  const kept = job.record.headers!.filter(({ key }) => !Object.hasOwn(before, key))
+  const kept = [...job.record.headers!].filter(({ key }) => !Object.hasOwn(before, key))
   const added = Object.entries(after as NonNullable<AddOptions['headers']>)
     .filter(([key]) => !scheduledTimes.has(key))
     .map(([key, text]) => ({ key, value: Buffer.from(text) }))

@@ -1,6 +1,7 @@
 import { jobHeaders, maxTimerMs } from '../base/index.ts'
 import { check, type Failure, failureOf } from '../client/index.ts'
 import type { Delivery } from '../client/share/index.ts'
+import { exposeHeaders, lastHeader } from '../protocol/index.ts'
 import { QueueError } from './errors.ts'
 import { invalid } from './options.ts'
 import type { Job } from './types.ts'
@@ -23,7 +24,7 @@ export class RunningJob {
   constructor({ record, deliveryCount, facts }: Delivery) {
     const { topic, partition, offset, timestamp, key, value, headers } = record
     const signal = () => this.#abortController.signal
-    const header = (name: string) => headers.findLast((each) => each.key === name)?.value?.toString()
+    const header = (name: string) => lastHeader(headers, name)?.value?.toString()
     // Closures, so that a handler can destructure its job.
     this.job = {
       topic,
@@ -32,7 +33,7 @@ export class RunningJob {
       timestamp,
       key,
       value,
-      headers,
+      headers: [],
       deliveryCount,
       attempt: facts === undefined ? deliveryCount : facts.attempts + 1,
       get id() {
@@ -56,6 +57,7 @@ export class RunningJob {
       reject: (reason) => this.#reject(reason),
       retryAfter: (waitMs) => this.#retryAfter(waitMs),
     }
+    exposeHeaders(this.job, headers)
   }
 
   /** Has no effect after the handler has ended. */

@@ -1,19 +1,14 @@
-import { batchHeaderBytes, type RecordInput } from '../protocol/index.ts'
+import { batchHeaderBytes, encodedSizeOf, type RecordInput } from '../protocol/index.ts'
 
-/** Upper bounds for the lengths and deltas of a record, and for the lengths of a header. */
-const recordFramingBytes = 32
-const headerFramingBytes = 10
+/** An upper bound for the lengths and deltas of a record. */
+const recordFramingBytes = 36
 /** Building a larger batch would hold the event loop, and a compressed one may grow when the target repacks it. */
 const maxFilledBytes = 256 * 1024
 const filledShare = 0.75
 
 /** An upper bound for the size of a record in a batch. */
 export function sizeOf({ key, value, headers = [] }: Omit<RecordInput, 'timestamp'>): number {
-  let sizeBytes = recordFramingBytes + (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) {
-    sizeBytes += headerFramingBytes + Buffer.byteLength(header.key) + (header.value?.length ?? 0)
-  }
-  return sizeBytes
+  return recordFramingBytes + (key?.length ?? 0) + (value?.length ?? 0) + encodedSizeOf(headers)
 }
 
 /** Divides items into batches for a topic with this `max.message.bytes`. A large record gets a batch of its own. */

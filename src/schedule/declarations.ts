@@ -1,6 +1,6 @@
 import { type Offset, scheduleHeaders } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
-import { CorruptBatchError } from '../protocol/index.ts'
+import { CorruptBatchError, withHeaders } from '../protocol/index.ts'
 import { inBatches, sizeOf } from './batches.ts'
 import { fits } from './delivery.ts'
 import { idOf, type RecordId } from './id-table.ts'
@@ -50,7 +50,12 @@ export class Declarations {
       const content = contents.get(offset)
       if (content !== undefined && !(content instanceof CorruptBatchError) && pending.has(content.key!)) {
         const at = { key: scheduleHeaders.at, value: Buffer.from(new Date(dueMs).toISOString()) }
-        const record = { timestamp: nowMs, key: content.key, value: content.value, headers: [...content.headers, at] }
+        const record = {
+          timestamp: nowMs,
+          key: content.key,
+          value: content.value,
+          headers: withHeaders(content.headers, [at]),
+        }
         if (fits(record, config)) return { id, record }
       }
       this.#byId.delete(id)

@@ -2,9 +2,17 @@ import { jobHeaders, scheduleHeaders } from '../base/index.ts'
 import { partitionOfKey } from '../client/index.ts'
 import type { TopicConfig } from '../config/index.ts'
 import type { Repeats } from '../cron/index.ts'
-import { batchHeaderBytes, buildBatch, type RecordContent, type RecordInput } from '../protocol/index.ts'
+import {
+  batchHeaderBytes,
+  buildBatch,
+  encodedSizeOf,
+  type RecordContent,
+  type RecordInput,
+  withHeaders,
+  withoutHeaders,
+} from '../protocol/index.ts'
 import { sizeOf } from './batches.ts'
-import { deliveryKeyOf, headerText, isScheduleHeader } from './due-time.ts'
+import { deliveryKeyOf, headerText, scheduleHeaderNames } from './due-time.ts'
 import type { DueRecord } from './pending-records.ts'
 import type { Target } from './target.ts'
 
@@ -38,7 +46,7 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
     timestamp: nowMs,
     key,
     value: content.value,
-    headers: content.headers.filter((header) => !isScheduleHeader(header)),
+    headers: withoutHeaders(content.headers, scheduleHeaderNames),
   }
   const dated = { ...bare, headers: withJobTimes(bare.headers, due.dueMs, nextMs) }
   const record = fits(dated, target.config) ? dated : bare
@@ -67,23 +75,22 @@ function withJobTimes(headers: RecordContent['headers'], dueMs: number, nextMs: 
   const { id, dueAt, nextAt } = jobHeaders
   if (headerText(headers, id) === undefined) return headers
   const time = (key: string, ms: number | undefined) => (ms === undefined ? [] : [{ key, value: Buffer.from(`${ms}`) }])
-  return [
-    ...headers.filter(({ key }) => key !== dueAt && key !== nextAt),
-    ...time(dueAt, dueMs),
-    ...time(nextAt, nextMs),
-  ]
+  return withHeaders(withoutHeaders(headers, [dueAt, nextAt]), [...time(dueAt, dueMs), ...time(nextAt, nextMs)])
 }
 
 function successorOf({ key, value, headers }: RecordContent, nextMs: number | undefined, nowMs: number): RecordInput {
   const { at, after } = scheduleHeaders
   if (nextMs === undefined) return { timestamp: nowMs, key, value: null }
-  const kept = headers.filter((header) => header.key !== at && header.key !== after)
+  const kept = withoutHeaders(headers, [at, after])
   const dueAt = { key: at, value: Buffer.from(new Date(nextMs).toISOString()) }
-  return { timestamp: nowMs, key, value, headers: [...kept, dueAt] }
+  return { timestamp: nowMs, key, value, headers: withHeaders(kept, [dueAt]) }
 }
 
 export function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
   if (batchHeaderBytes + sizeOf(record) <= maxMessageBytes) return true
+  const { key, value, headers = [] } = record
+  // A record may have unpacked to 64 MiB, which is not worth a copy.
+  if ((key?.length ?? 0) + (value?.length ?? 0) + encodedSizeOf(headers) > maxMessageBytes) return false
   return buildBatch({ records: [record] }).length <= maxMessageBytes
 }
 

@@ -2,19 +2,15 @@ import { jobHeaders, type ParsedTime, scheduleHeaders, statedDueTime } from '../
 import { shortened } from '../config/index.ts'
 import type { Repeats } from '../cron/index.ts'
 import { clockToleranceMs } from '../platform/index.ts'
-import type { KafkaRecord, RecordHeader } from '../protocol/index.ts'
+import { firstHeader, isRepeatedHeader, type KafkaRecord, type RecordHeaders } from '../protocol/index.ts'
 
 const { at, after, key, repeat, zone } = scheduleHeaders
-const names: ReadonlySet<string> = new Set(Object.values(scheduleHeaders))
-
-export function isScheduleHeader(header: RecordHeader): boolean {
-  return names.has(header.key)
-}
+export const scheduleHeaderNames: readonly string[] = Object.values(scheduleHeaders)
 
 /** The value of a header as text; undefined if the record lacks it. */
-export function headerText(headers: readonly RecordHeader[], name: string): string | undefined {
-  for (const header of headers) if (header.key === name) return header.value?.toString() ?? ''
-  return undefined
+export function headerText(headers: RecordHeaders, name: string): string | undefined {
+  const header = firstHeader(headers, name)
+  return header === undefined ? undefined : (header.value?.toString() ?? '')
 }
 
 /** The time at which a record is due, or the reason why it can never be. Its timestamp is that of its append. */
@@ -68,19 +64,18 @@ export function correctedDueMs(
 
 /** True for a job of `rookery/queue` whose first time is left to its cron expression. */
 export function isDeclaredJob({ headers }: KafkaRecord): boolean {
-  const has = (name: string) => headers.some((header) => header.key === name)
+  const has = (name: string) => firstHeader(headers, name) !== undefined
   return has(repeat) && has(jobHeaders.id) && !has(at) && !has(after)
 }
 
 /** The key of the delivered record. */
-export function deliveryKeyOf(headers: readonly RecordHeader[]): Buffer | null {
-  return headers.find((header) => header.key === key)?.value ?? null
+export function deliveryKeyOf(headers: RecordHeaders): Buffer | null {
+  return firstHeader(headers, key)?.value ?? null
 }
 
-function repeatedName(headers: readonly RecordHeader[]): string | undefined {
+function repeatedName(headers: RecordHeaders): string | undefined {
   if (headers.length < 2) return undefined
-  const own = headers.filter(isScheduleHeader).map((header) => header.key)
-  return own.find((name, i) => own.indexOf(name) < i)
+  return scheduleHeaderNames.find((name) => isRepeatedHeader(headers, name))
 }
 
 function named(name: string, text: string, parsed: ParsedTime): ParsedTime {

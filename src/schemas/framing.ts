@@ -3,7 +3,12 @@ export type RecordPart = 'key' | 'value'
 /** A key or value, split into the name of its schema and the encoded data. */
 export type Frame = ({ readonly id: number } | { readonly guid: string }) & { readonly payload: Buffer }
 
-export interface RecordHeader {
+/** A record's headers. Many of them are not a list, and can only be looked up, as the protocol's `EncodedHeaders`. */
+export type RecordHeaders =
+  | readonly RecordHeader[]
+  | { named(name: string): readonly [first: RecordHeader, last: RecordHeader] | undefined }
+
+interface RecordHeader {
   readonly key: string
   readonly value: Buffer | null
 }
@@ -17,9 +22,11 @@ const guidPrefixSize = 17
  * Finds the schema of a key or value: in the record's last `__key_schema_id` or `__value_schema_id` header, or else at
  * the start of the bytes. Returns undefined if neither names one.
  */
-export function frameOf(bytes: Buffer, part: RecordPart, headers: readonly RecordHeader[]): Frame | undefined {
+export function frameOf(bytes: Buffer, part: RecordPart, headers: RecordHeaders): Frame | undefined {
   const headerName = part === 'key' ? '__key_schema_id' : '__value_schema_id'
-  const header = headers.findLast(({ key }) => key === headerName)?.value
+  const header = (
+    'named' in headers ? headers.named(headerName)?.[1] : headers.findLast(({ key }) => key === headerName)
+  )?.value
   const frame = header ? splitPrefix(header) : undefined
   if (frame === undefined) return splitPrefix(bytes)
   // Protobuf's message indexes follow the id in the header.

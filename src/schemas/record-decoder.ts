@@ -1,11 +1,11 @@
-import { type Frame, frameOf, type RecordHeader, type RecordPart } from './framing.ts'
+import { type Frame, frameOf, type RecordHeaders, type RecordPart } from './framing.ts'
 import { SchemaState } from './topic/index.ts'
 import type { SchemaEngine, SchemaSource } from './types.ts'
 
 interface FramedRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers: readonly RecordHeader[]
+  readonly headers: RecordHeaders
 }
 
 /** A key or value as JSON text, or the reason why it cannot be decoded. `schema` is a title: `Avro schema 3`. */

@@ -6,8 +6,10 @@ import {
   buildBatch,
   ErrorCode,
   errorName,
+  headersSizeOf,
   isUnreadableBatch,
   type KafkaRecord,
+  lastHeader,
   maxUnpackedBytes,
   openRecordBytesOff,
   type RecordInput,
@@ -78,8 +80,8 @@ export class DeadLetters {
       const bare = { timestamp, headers: headersOf(source, offset, range) }
       const { key = null, value = null, headers = [] } = copied?.records.get(offset) ?? {}
       // Kafka copies no headers. But a job that has killed its worker should be listed under its id.
-      const id = headers.filter((header) => header.key === jobHeaders.id).slice(-1)
-      const whole = { timestamp, key, value, headers: [...id, ...bare.headers] }
+      const id = lastHeader(headers, jobHeaders.id)
+      const whole = { timestamp, key, value, headers: id === undefined ? bare.headers : [id, ...bare.headers] }
       // A record that no batch of the topic can hold must not stop the queue.
       const letter = sizeOf(whole) > maxBatchBytes - batchHeaderBytes ? bare : whole
       leftBytes -= sizeOf(letter)
@@ -181,6 +183,5 @@ function headersOf(
 }
 
 function sizeOf({ key, value, headers = [] }: RecordInput): number {
-  const headerBytes = headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0)
-  return framingBytes + (key?.length ?? 0) + (value?.length ?? 0) + headerBytes
+  return framingBytes + (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers)
 }

@@ -1,12 +1,14 @@
 import { jobHeaders, jobListLimits, type Offset } from '../base/index.ts'
-import type { Offload } from '../platform/index.ts'
+import type { Offload, Pacer } from '../platform/index.ts'
 import {
   BatchView,
   isUnreadableBatch,
   type JobSurvey,
+  type KafkaRecord,
+  lastHeader,
   maxUnpackedBytes,
   openRecordBytesOff,
-  readRecords,
+  RecordCursor,
 } from '../protocol/index.ts'
 import type { LedReplica } from '../replication/index.ts'
 import { abortedTest, batchesOf } from './record-selection.ts'
@@ -22,11 +24,14 @@ interface SurveyParts {
   readonly replica: LedReplica
   readonly isCommittedOnly: boolean
   readonly offload: Offload
+  readonly pace: Pacer
   readonly budget: SurveyBudget
   /** By the clock of the locks. */
   readonly nowMs: number
 }
 
+/** The clock is read once for this many records. */
+const recordsPerLook = 1024
 const readBytes = 128 * 1024
 const names = { available: 'waiting', acquired: 'running', archiving: 'running', postponed: 'scheduled' } as const
 
@@ -68,15 +73,11 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
       offset = end
       if (!holdsJobs || first >= end) continue
       counts[name] += Math.min(end - first, batch.recordCount)
-      for (const record of lists[name].length < budget.maxListed ? await reader.recordsOf(found) : []) {
-        if (record.offset < first || record.offset >= end || lists[name].length === budget.maxListed) continue
+      for (const record of await reader.recordsOf(found, first, end, budget.maxListed - lists[name].length)) {
         lists[name].push({
           state: name,
           offset: record.offset,
-          id:
-            record.headers
-              .findLast(({ key }) => key === jobHeaders.id)
-              ?.value?.toString('utf8', 0, jobListLimits.idBytes) ?? null,
+          id: lastHeader(record.headers, jobHeaders.id)?.value?.toString('utf8', 0, jobListLimits.idBytes) ?? null,
           timestamp: name === 'scheduled' ? range.retry!.dueMs : record.timestamp,
           attempts: range.retry?.attempts ?? 0,
           repeat: null,
@@ -95,7 +96,8 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
 interface ReadBatch {
   readonly batch: BatchView
   readonly holdsJobs: boolean
-  records?: ReturnType<typeof recordsIn>
+  /** Set when the batch is first listed. It rests on the first record that no call has taken. Null behind the last one. */
+  cursor?: RecordCursor | null
 }
 
 /** Reads a log's local batches at ascending offsets, within the budget. */
@@ -129,20 +131,30 @@ class BatchReader {
     return this.#batches.reverse().at(-1)
   }
 
-  recordsOf(read: ReadBatch): ReturnType<typeof recordsIn> {
-    read.records ??= recordsIn(read.batch, this.#parts)
-    return read.records
-  }
-}
-
-/** The jobs of a batch that cannot be unpacked are counted, but not listed. */
-async function recordsIn(batch: BatchView, { offload, budget }: SurveyParts) {
-  try {
-    const recordBytes = await openRecordBytesOff(batch, maxUnpackedBytes, offload)
-    budget.bytes -= recordBytes.length
-    return [...readRecords(batch, recordBytes)]
-  } catch (error) {
-    if (isUnreadableBatch(error)) return []
-    throw error
+  /**
+   * Up to `maxCount` records from `firstOffset` to below `endOffset`. Calls must ascend. The jobs of a batch that cannot be
+   * unpacked are counted, but not listed.
+   */
+  async recordsOf(read: ReadBatch, firstOffset: Offset, endOffset: Offset, maxCount: number): Promise<KafkaRecord[]> {
+    const { offload, budget, pace } = this.#parts
+    const records: KafkaRecord[] = []
+    try {
+      if (read.cursor === undefined && maxCount > 0) {
+        const recordBytes = await openRecordBytesOff(read.batch, maxUnpackedBytes, offload)
+        budget.bytes -= recordBytes.length
+        read.cursor = new RecordCursor(read.batch, recordBytes)
+        if (!read.cursor.next()) read.cursor = null
+      }
+      for (let count = 1; read.cursor && read.cursor.offset < endOffset && records.length < maxCount; count++) {
+        const { offset, timestamp } = read.cursor
+        if (offset >= firstOffset) records.push({ offset, timestamp, ...read.cursor.content() })
+        if (!read.cursor.next()) read.cursor = null
+        if (count % recordsPerLook === 0 && pace.isSpent) await pace.nextTurn()
+      }
+    } catch (error) {
+      if (!isUnreadableBatch(error)) throw error
+      read.cursor = null
+    }
+    return records
   }
 }

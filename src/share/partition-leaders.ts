@@ -1,5 +1,5 @@
 import { type Offset, RepeatedLines } from '../base/index.ts'
-import { type HeapAccount, nextTurn, pause, type Timer } from '../platform/index.ts'
+import { type HeapAccount, nextTurn, Pacer, pause, type Timer } from '../platform/index.ts'
 import type { ErrorName, JobSurvey } from '../protocol/index.ts'
 import type { LedReplica, ListOffsetRequest } from '../replication/index.ts'
 import { clocksOf } from './delays.ts'
@@ -81,7 +81,9 @@ export class PartitionLeaders {
     const isCommittedOnly = this.#parts.groupSettings(key.groupId).shareIsolationLevel === 'read_committed'
     const nowMs = this.#parts.ruleTime.clock.monotonic()
     try {
-      return await surveyJobs(state, { replica, isCommittedOnly, offload: this.#parts.platform.offload, budget, nowMs })
+      const { platform } = this.#parts
+      const pace = new Pacer(platform)
+      return await surveyJobs(state, { replica, isCommittedOnly, offload: platform.offload, pace, budget, nowMs })
     } catch (error) {
       // This throws unless the error is one of the log.
       replica.refusalOf(error)

@@ -81,7 +81,7 @@ async function* recordsIn(
     for await (const [view, largest] of checkedBatches(bytes, environment.platform)) {
       if (largest < minTimestamp()) continue
       const timestamp = wanted === 'first' ? minTimestamp() : largest
-      const found = await findInBatch(view.bytes, timestamp, logStartOffset, environment.platform.offload)
+      const found = await findInBatch(view.bytes, timestamp, logStartOffset, environment.platform)
       if (found !== undefined && found.offset < endOffset) yield found
     }
   }

@@ -104,7 +104,7 @@ function workerProcesses(project: () => string | undefined, servers: () => strin
     expect(survivor.lines().sort()).toEqual([...first, 'rejected 1', 'failing 1', 'failing 2', 'failing 3'].sort())
 
     const letters = (await readRecords(admin, 'dlq.jobs', 2)).map(({ value, headers }) => {
-      const header = (name: string) => headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value
+      const header = (name: string) => [...headers].find(({ key }) => key === `__dlq.errors.${name}`)?.value
       return `${value} ${header('topic')}@${header('offset')} ${header('group')} ${header('delivery.count')}`
     })
     expect(letters.sort()).toEqual(['failing jobs@41 workers 3', 'rejected jobs@40 workers 1'])

@@ -18,6 +18,7 @@ import {
   startingOffsetsEach,
   tailReader,
 } from '../../client/index.ts'
+import { copyHeaders } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
 import { type DataFormat, formatData, parseData, schemaParts } from '../records/data-format.ts'
@@ -309,6 +310,6 @@ class Printer implements FetcherHandlers {
 /** Copies the record's bytes, so that it does not pin the whole response. */
 function ownBytes(record: PrintedRecord): PrintedRecord {
   const own = (bytes: Buffer | null) => (bytes === null ? null : Buffer.from(bytes))
-  const headers = record.headers.map(({ key, value }) => ({ key, value: own(value) }))
+  const headers = copyHeaders(record.headers)
   return { ...record, key: own(record.key), value: own(record.value), headers }
 }

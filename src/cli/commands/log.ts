@@ -82,11 +82,12 @@ async function dumpOne(
   for await (const each of dumped) {
     // A batch that a running broker is still writing is not damage.
     if (isDamaged(each) && !(isMoving && each.kind === 'rest')) process.exitCode = exitCodes.fault
-    if (options.json === true) await output.add(jsonLines(each, partition))
+    if (options.json === true) for (const line of jsonLines(each, partition)) await output.add(line)
     else {
       if (each.file !== file) await output.add(`${file === '' ? '' : '\n'}${printable(each.file)}\n${batchTitle}`)
       file = each.file
-      await output.add(each.kind === 'rest' ? `${restText(each)}\n` : batchText(each, partition))
+      for (const line of each.kind === 'rest' ? [`${restText(each)}\n`] : batchLines(each, partition))
+        await output.add(line)
     }
   }
 }
@@ -221,11 +222,11 @@ function kindOf({ isControl, isTransactional }: DumpedBatch): string {
   return isTransactional ? 'transactional' : ''
 }
 
-function batchText(batch: DumpedBatch, partition: PartitionFolder): string {
+function* batchLines(batch: DumpedBatch, partition: PartitionFolder): Generator<string> {
   const line = batchColumns.map(([, width, value]) => value(batch).padEnd(width)).join(' ')
-  const records = batch.records.map((each) => recordText(each, partition))
-  const fault = batch.recordsFault === undefined ? '' : `  !! ${printable(batch.recordsFault)}\n`
-  return `${line.trimEnd()}\n${records.join('')}${fault}`
+  yield `${line.trimEnd()}\n`
+  for (const each of batch.records) yield recordText(each, partition)
+  if (batch.recordsFault !== undefined) yield `  !! ${printable(batch.recordsFault)}\n`
 }
 
 const recordFormat = {
@@ -255,12 +256,11 @@ function restText({ position, bytes, fault }: DumpedRest): string {
 }
 
 /** A batch is one object, each of its records another. */
-function jsonLines(each: DumpedBatch | DumpedRest, { topic, partition }: PartitionFolder): string {
-  if (each.kind === 'rest') return `${printableJson(each)}\n`
-  const { records, ...header } = each
-  const lines = records.map(({ record, meaning }) => {
+function* jsonLines(each: DumpedBatch | DumpedRest, { topic, partition }: PartitionFolder): Generator<string> {
+  const { records, ...header } = { records: [], ...each }
+  yield `${printableJson(header)}\n`
+  for (const { record, meaning } of records) {
     const fields = JSON.parse(formatJson({ ...record, topic, partition })) as object
-    return `${printableJson({ kind: 'record', ...fields, ...(meaning === undefined ? {} : { meaning }) })}\n`
-  })
-  return `${printableJson(header)}\n${lines.join('')}`
+    yield `${printableJson({ kind: 'record', ...fields, ...(meaning === undefined ? {} : { meaning }) })}\n`
+  }
 }

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { counted } from '../../base/index.ts'
 import { ensureScheduleTopic, knownOrCreated, TopicWriter } from '../../client/index.ts'
-import type { Codec } from '../../protocol/index.ts'
+import { type Codec, filterHeaders } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
 import { type DataFormat, parseData, schemaParts } from '../records/data-format.ts'
@@ -139,7 +139,7 @@ async function withSchemas(parse: LineParser, topic: string, options: ProduceOpt
     const record = { ...parsed.record }
     for (const part of parts) record[part] &&= encoders[part]!(Buffer.from(record[part]), line.place)
     // A copied header would name another schema than the one that was used here.
-    record.headers = (record.headers ?? []).filter(({ key }) => parts.every((part) => key !== `__${part}_schema_id`))
+    record.headers = filterHeaders(record.headers ?? [], (key) => parts.every((part) => key !== `__${part}_schema_id`))
     return { ...parsed, record }
   }
 }

@@ -6,6 +6,7 @@ import {
   Fetcher,
   type FetcherHandlers,
   GroupReader,
+  headerTexts,
   parseFrom,
   startingOffsets,
 } from '../../client/index.ts'
@@ -147,7 +148,9 @@ function formatterOf(properties: Properties): (record: FetchedRecord) => Buffer[
   }
   const nullText = properties.get('null.literal') ?? 'null'
   const headersText = ({ headers }: FetchedRecord) =>
-    headers.map(({ key, value }) => `${key}:${value ?? nullText}`).join(properties.get('headers.separator') ?? ',')
+    headerTexts(headers, ({ key, value }) => `${key}:${value ?? nullText}`).join(
+      properties.get('headers.separator') ?? ',',
+    )
   const fields: Record<string, (record: FetchedRecord) => string | Buffer> = {
     timestamp: ({ timestamp, hasLogAppendTime }) => `${hasLogAppendTime ? 'LogAppendTime' : 'CreateTime'}:${timestamp}`,
     partition: ({ partition }) => `Partition:${partition}`,

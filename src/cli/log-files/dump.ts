@@ -48,7 +48,8 @@ export interface DumpedBatch {
   readonly isTransactional: boolean
   readonly isControl: boolean
   readonly crc: 'ok' | 'wrong'
-  readonly records: readonly DumpedRecord[]
+  /** Decoded as they are taken, because a batch can have millions. */
+  readonly records: Iterable<DumpedRecord>
   /** Why there are no records, or not all. */
   readonly recordsFault?: string
 }
@@ -118,20 +119,45 @@ function headerOf(view: BatchView, position: number, file: string, crc: 'ok' | '
   } as const
 }
 
-function recordsOf(view: BatchView, isWhole: boolean, options: DumpOptions) {
-  const records: DumpedRecord[] = []
-  if (!options.records) return { records }
-  if (!isWhole) return { records, recordsFault: 'The batch is too large to decompress here' }
+function recordsOf(
+  view: BatchView,
+  isWhole: boolean,
+  options: DumpOptions,
+): Pick<DumpedBatch, 'records' | 'recordsFault'> {
+  if (!options.records) return { records: [] }
+  if (!isWhole) return { records: [], recordsFault: 'The batch is too large to decompress here' }
+  // The batch's own line names a fault, so a first pass looks for one. The records before a fault are shown.
+  let soundCount = 0
+  let again: Iterable<DumpedRecord> = []
   try {
-    for (const record of readRecords(view, openRecordBytes(view, maxConsumedBatchBytes))) {
-      if (record.offset < options.fromOffset || record.offset > options.toOffset) continue
-      const meaning = view.isControl ? markerMeaning(record) : coordinatorMeaning(options.topic, record)
-      records.push({ record, ...(meaning === undefined ? {} : { meaning }) })
-    }
-    return { records }
+    const recordBytes = openRecordBytes(view, maxConsumedBatchBytes)
+    const decode = () => dumpedRecords(readRecords(view, recordBytes), view.isControl, options)
+    again = decode()
+    for (const _ of decode()) soundCount++
+    return { records: again }
   } catch (error) {
-    // Show the records that were readable before the fault.
-    return { records, recordsFault: messageOf(error) }
+    return { records: take(again, soundCount), recordsFault: messageOf(error) }
+  }
+}
+
+/** Doesn't ask `items` for more than `count`. */
+function* take<Item>(items: Iterable<Item>, count: number): Generator<Item> {
+  let left = count
+  for (const item of count === 0 ? [] : items) {
+    yield item
+    if (--left === 0) return
+  }
+}
+
+function* dumpedRecords(
+  records: Iterable<KafkaRecord>,
+  isControl: boolean,
+  options: DumpOptions,
+): Generator<DumpedRecord> {
+  for (const record of records) {
+    if (record.offset < options.fromOffset || record.offset > options.toOffset) continue
+    const meaning = isControl ? markerMeaning(record) : coordinatorMeaning(options.topic, record)
+    yield { record, ...(meaning === undefined ? {} : { meaning }) }
   }
 }
 

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { messageOf, parseExactJson, plainJsonValue } from '../../base/index.ts'
-import { badField, type FetchedRecord, recordContentOf, recordJson } from '../../client/index.ts'
+import { badField, type FetchedRecord, headerTexts, recordContentOf, recordJson } from '../../client/index.ts'
 import type { RecordInput } from '../../protocol/index.ts'
 import type { DecodedParts, RecordPart } from '../../schemas/index.ts'
 import { UsageError } from '../exit.ts'
@@ -148,7 +148,7 @@ export function formatText(record: PrintedRecord, format: TextFormat): Buffer {
     parts.push(Buffer.from(detailsOf(record)))
     const isKeyShown = format.keySeparator === undefined && record.key !== null
     if (isKeyShown) parts.push(Buffer.from('key='), shown(record, 'key', format), blank)
-    for (const pair of headerPairs(record)) parts.push(Buffer.from(pair), blank)
+    if (record.headers.length > 0) parts.push(Buffer.from(headerPairs(record).join(' ')), blank)
   }
   if (format.keySeparator !== undefined) {
     parts.push(shown(record, 'key', format), Buffer.from(format.keySeparator))
@@ -203,7 +203,7 @@ function detailsOf({ topic, partition, offset, timestamp }: FetchedRecord): stri
 }
 
 function headerPairs({ headers }: FetchedRecord): string[] {
-  return headers.map(({ key, value }) => printable(`${key}=${value === null ? 'null' : value.toString()}`))
+  return headerTexts(headers, ({ key, value }) => printable(`${key}=${value === null ? 'null' : value.toString()}`))
 }
 
 function decodedValue({ decoded }: PrintedRecord, part: RecordPart): unknown {

@@ -1,5 +1,5 @@
 import { jobListLimits, scheduleHeaders, scheduleSuffix, type TopicPartition, UsageError } from '../../base/index.ts'
-import { apis, buildBatch, ErrorCode, jobOutcomes } from '../../protocol/index.ts'
+import { apis, buildBatch, ErrorCode, jobOutcomes, withHeaders, withoutHeaders } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { appendIfEndsAt } from '../conditional-append.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
@@ -64,10 +64,7 @@ async function reschedule(cluster: Cluster, groupId: string, position: Position,
   const [record] = survey.listed.some((job) => job.offset === offset) ? await read(offset, offset + 1) : []
   if (record === undefined) return false
   const { at, after } = scheduleHeaders
-  const headers = [
-    ...record.headers.filter(({ key }) => key !== at && key !== after),
-    { key: after, value: Buffer.from('0') },
-  ]
+  const headers = withHeaders(withoutHeaders(record.headers, [at, after]), [{ key: after, value: Buffer.from('0') }])
   const content = change === 'cancel' ? { value: null } : { value: record.value, headers }
   const batch = buildBatch({ records: [{ timestamp: cluster.platform.clock.now(), key: record.key, ...content }] })
   for (let tries = 0, { endOffset } = survey; tries < maxTries; tries++) {

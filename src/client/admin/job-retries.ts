@@ -7,7 +7,7 @@ import {
   RookeryError,
   UsageError,
 } from '../../base/index.ts'
-import type { RecordInput } from '../../protocol/index.ts'
+import { filterHeaders, type RecordInput } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
 import { isPermissionFault } from '../errors.ts'
@@ -150,7 +150,7 @@ function isRecordOf(job: FailedJob, original: FetchedRecord): boolean {
 /** Without the time of the next occurrence, since a worker would skip the job for that one. */
 function withOwnHeaders({ key, value, headers }: FetchedRecord): Omit<RecordInput, 'timestamp'> {
   const isOwn = (name: string) => !name.startsWith(deadLetterPrefix) && name !== jobHeaders.nextAt
-  return { key, value, headers: headers.filter((header) => isOwn(header.key)) }
+  return { key, value, headers: filterHeaders(headers, isOwn) }
 }
 
 /** Jobs within this many offsets are read together. */

@@ -1,4 +1,5 @@
 import { partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
+import { lastHeader } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
 import { Fetcher } from '../fetcher.ts'
@@ -95,5 +96,5 @@ export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
 }
 
 export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
-  return headers.findLast(({ key }) => key === name)?.value?.toString()
+  return lastHeader(headers, name)?.value?.toString()
 }

@@ -5,6 +5,7 @@ import {
   batchChecker,
   batchPrefixBytes,
   CorruptBatchError,
+  headersSizeOf,
   type KafkaRecord,
   maxConsumedBatchBytes,
   openRecordBytes,
@@ -32,20 +33,45 @@ export interface Slice {
   readonly nextOffset: number
 }
 
-/** The records of fetched bytes, without markers and aborted records. The last batch may be cut short: it comes again. */
-export function recordsOf(bytes: Buffer, place: TopicPartition, aborted: AbortedTransactions = null): Slice {
-  return visibleRecords(batchesOf(bytes, place, aborted), place)
+/** A batch of a few kB can unpack to millions of records, so they are decoded and handed on in slices. */
+const usualSlice: SliceSize = { records: 20_000, bytes: 4 * 1024 * 1024 }
+
+/** A header counts with this much more than its name and value, because it may become an object. */
+const headerBytes = 32
+
+/** A slice ends with the record that reaches one of these. */
+export interface SliceSize {
+  readonly records: number
+  readonly bytes: number
 }
 
-export function visibleRecords(batches: Iterable<FetchedBatch>, place: TopicPartition): Slice {
-  const records: FetchedRecord[] = []
+/**
+ * The records of fetched batches, without markers and aborted records. There is at least one slice, which may be empty.
+ * `unpack` may leave a batch out.
+ */
+export function* slicesOf(
+  batches: Iterable<FetchedBatch>,
+  place: TopicPartition,
+  unpack: (batch: BatchView) => Buffer | undefined = (batch) => openRecordBytes(batch, maxConsumedBatchBytes),
+  size = usualSlice,
+): Generator<Slice> {
+  let records: FetchedRecord[] = []
+  let sizeBytes = 0
   let nextOffset = 0
   for (const { batch, isVisible } of batches) {
-    const visible = isVisible ? readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes)) : []
-    for (const record of visible) records.push(located(record, place, batch))
+    const unpacked = isVisible ? unpack(batch) : undefined
+    for (const record of unpacked === undefined ? [] : readRecords(batch, unpacked)) {
+      const { key, value, headers } = record
+      records.push(located(record, place, batch))
+      sizeBytes += (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers) + headerBytes * headers.length
+      if (records.length < size.records && sizeBytes < size.bytes) continue
+      yield { records, nextOffset: record.offset + 1 }
+      records = []
+      sizeBytes = 0
+    }
     nextOffset = batch.lastOffset + 1
   }
-  return { records, nextOffset }
+  yield { records, nextOffset }
 }
 
 export function located(

@@ -1,6 +1,14 @@
 import { inspect } from 'node:util'
 import type { TopicPartition } from '../../base/index.ts'
-import { headersAt, type RecordCursor, type RecordHeader } from '../../protocol/index.ts'
+import {
+  EncodedHeaders,
+  headerList,
+  headersAt,
+  lastHeader,
+  type RecordCursor,
+  type RecordHeader,
+  type RecordHeaders,
+} from '../../protocol/index.ts'
 
 /** A consumed record. Key, value and headers stay in their batch until they are read, because a `Buffer` costs more than the rest. */
 export class LazyRecord {
@@ -40,6 +48,11 @@ export class LazyRecord {
     return record.#bytes.toString('latin1', record.#keyStart, record.#keyStart + record.#keyBytes)
   }
 
+  /** The headers without an object for each, if they are many and the application has not asked for them. */
+  static headersOf(record: LazyRecord): RecordHeaders {
+    return record.#headers ?? headersAt(record.#bytes, record.#valueStart + Math.max(0, record.#valueBytes))
+  }
+
   get key(): Buffer | null {
     if (this.#keyBytes < 0) return null
     this.#key ??= this.#bytes.subarray(this.#keyStart, this.#keyStart + this.#keyBytes)
@@ -53,7 +66,7 @@ export class LazyRecord {
   }
 
   get headers(): readonly RecordHeader[] {
-    this.#headers ??= headersAt(this.#bytes, this.#valueStart + Math.max(0, this.#valueBytes))
+    this.#headers ??= headerList(LazyRecord.headersOf(this))
     return this.#headers
   }
 
@@ -77,7 +90,11 @@ export class LazyRecord {
   }
 
   get header(): (name: string) => string | undefined {
-    return (name) => this.headers.findLast(({ key }) => key === name)?.value?.toString()
+    return (name) => {
+      const headers = LazyRecord.headersOf(this)
+      if (!(headers instanceof EncodedHeaders)) this.#headers = headers
+      return lastHeader(headers, name)?.value?.toString()
+    }
   }
 
   toJSON(): object {

@@ -1,5 +1,6 @@
 import { type Deferred, Deque, type PartitionStatus, type Uuid } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
+import { headersSizeOf } from '../../protocol/index.ts'
 import type { TransactionWriter } from '../producer/index.ts'
 import type { Backlog } from './backlog.ts'
 import type { Feed, Position } from './feed.ts'
@@ -181,6 +182,6 @@ export class OwnedPartition {
 /** A string counts by its length, which is close enough. */
 export function sizeOf({ key, value, headers = [] }: Output['record']): number {
   let sizeBytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) sizeBytes += header.key.length + (header.value?.length ?? 0)
+  sizeBytes += headersSizeOf(headers)
   return sizeBytes
 }

@@ -1,7 +1,15 @@
 import { channel } from 'node:diagnostics_channel'
 import { type Deferred, deferred, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
-import { apis, type Codec, ErrorCode, type RecordPart } from '../../protocol/index.ts'
+import {
+  apis,
+  type Codec,
+  copyHeaders,
+  EncodedHeaders,
+  ErrorCode,
+  headersSizeOf,
+  type RecordPart,
+} from '../../protocol/index.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
@@ -569,13 +577,14 @@ function timeoutError(subject: string, awaited: string, timeoutMs: number): Requ
 /** A record that no longer shares bytes with the caller. */
 export function copyOf({ key, value, headers, partition, timestamp }: OutgoingRecord): OutgoingRecord {
   const own = (part: RecordPart = null) => (part === null || typeof part === 'string' ? part : Buffer.from(part))
-  const ownHeaders = headers?.map((header) => ({ key: header.key, value: own(header.value) }))
+  const ownHeaders =
+    headers instanceof EncodedHeaders
+      ? copyHeaders(headers)
+      : headers?.map((header) => ({ key: header.key, value: own(header.value) }))
   return { key: own(key), value: own(value), headers: ownHeaders, partition, timestamp }
 }
 
 /** The memory that a record takes until it is acknowledged, roughly. */
 export function heldBytesOf({ key, value, headers = [] }: OutgoingRecord): number {
-  let sizeBytes = promiseBytes + (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) sizeBytes += header.key.length + (header.value?.length ?? 0)
-  return sizeBytes
+  return promiseBytes + (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers)
 }

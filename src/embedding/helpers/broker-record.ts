@@ -1,7 +1,13 @@
 import { isUtf8 } from 'node:buffer'
 import { inspect } from 'node:util'
 import type { AnyJson } from '../../base/index.ts'
-import type { KafkaRecord, RecordHeader } from '../../protocol/index.ts'
+import {
+  exposedHeadersOf,
+  exposeHeaders,
+  type KafkaRecord,
+  lastHeader,
+  type RecordHeader,
+} from '../../protocol/index.ts'
 import { parseValue } from './json-values.ts'
 
 /** A record that is in a topic and committed: a consumer would see it. `Value` is the type of `valueJson` and `valueDecoded`. */
@@ -15,7 +21,7 @@ export class BrokerRecord<Value = AnyJson> {
   readonly key: Buffer | null
   /** Null is a tombstone. */
   readonly value: Buffer | null
-  readonly headers: readonly RecordHeader[]
+  readonly headers: readonly RecordHeader[] = []
 
   constructor(topic: string, partition: number, { offset, timestamp, key, value, headers }: KafkaRecord) {
     this.topic = topic
@@ -24,7 +30,7 @@ export class BrokerRecord<Value = AnyJson> {
     this.timestamp = timestamp
     this.key = key
     this.value = value
-    this.headers = headers
+    exposeHeaders(this, headers)
     originals.add(this)
   }
 
@@ -65,7 +71,7 @@ export class BrokerRecord<Value = AnyJson> {
 
   /** The last header of that name as UTF-8; undefined when there is none or it has no value. */
   header(name: string): string | undefined {
-    return this.headers.findLast(({ key }) => key === name)?.value?.toString()
+    return lastHeader(exposedHeadersOf(this), name)?.value?.toString()
   }
 }
 

@@ -1,3 +1,4 @@
+import { exposedHeadersOf } from '../../protocol/index.ts'
 import { createEncoder, createSchemaEngine, RecordDecoder, type RecordPart } from '../../schemas/index.ts'
 import { invalid } from './arguments.ts'
 import { type BrokerRecord, setDecoded } from './broker-record.ts'
@@ -25,7 +26,8 @@ export class RecordSchemas {
   /** Gives records their `keyDecoded` and `valueDecoded`. */
   async decode(records: readonly BrokerRecord[]): Promise<void> {
     const unseen = records.filter((record) => !this.#seen.has(record))
-    const results = await this.#decoder.decode(unseen, { catchUp: () => this.#catchUp() })
+    const framed = unseen.map((record) => ({ key: record.key, value: record.value, headers: exposedHeadersOf(record) }))
+    const results = await this.#decoder.decode(framed, { catchUp: () => this.#catchUp() })
     for (const [index, record] of unseen.entries()) {
       const { key, value } = results[index]!
       if (key?.json ?? value?.json) setDecoded(record, { key: key?.json, value: value?.json })

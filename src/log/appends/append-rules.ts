@@ -1,6 +1,6 @@
 import { assert, type TopicPartition } from '../../base/index.ts'
 import type { AppendRules } from '../../config/index.ts'
-import { offloadFor, type Payer } from '../../platform/index.ts'
+import { nextTurn, offloadFor, type Payer, type Timers } from '../../platform/index.ts'
 import {
   BatchView,
   codecById,
@@ -85,7 +85,7 @@ function checkSchemas(
     const remedy = 'set schema.registry.listeners on every broker'
     return refused('invalid-record', `Topic ${topic} asks for schema validation, but the registry is off: ${remedy}`)
   }
-  const check = new SchemaCheck(validation, topic, rules, validator)
+  const check = new SchemaCheck(validation, topic, rules, validator, environment.platform.timers)
   if (codecById(validation.codecId) === 'none') return check.run(validation.recordBytes)
   return openRecordBytesOff(validation, maxUnpackedBytes, offloadFor(environment.platform.offload, payer)).then(
     (recordBytes) => check.run(recordBytes),
@@ -93,12 +93,23 @@ function checkSchemas(
   )
 }
 
+/** A compressed batch can have millions of records. One with more than these is checked over several turns of the event loop. */
+const recordsPerTurn = 10_000
+
 class SchemaCheck {
   readonly #view: BatchView
   readonly #errorOf: (record: KafkaRecord) => string | undefined
   readonly #validator: RecordValidator
+  readonly #timers: Timers
 
-  constructor(view: BatchView, topic: string, { validatedParts }: AppendRules, validator: RecordValidator) {
+  constructor(
+    view: BatchView,
+    topic: string,
+    { validatedParts }: AppendRules,
+    validator: RecordValidator,
+    timers: Timers,
+  ) {
+    this.#timers = timers
     this.#view = view
     this.#validator = validator
     this.#errorOf = (record) => validator.errorOf(topic, validatedParts, record)
@@ -106,23 +117,32 @@ class SchemaCheck {
 
   /** A schema that another broker has just registered is unknown here at first, so an error is checked again. */
   run(recordBytes: Buffer): Validation | Promise<Validation> {
-    if (this.#refusal(recordBytes, 1) === undefined) return this.#view
-    return this.#validator.refresh().then((isCurrent) => {
-      if (!isCurrent) return refused('schemas-unavailable', 'The schema registry cannot validate records at the moment')
-      const refusal = this.#refusal(recordBytes, maxRecordErrors)
-      if (refusal !== undefined) this.#validator.onRejected()
-      return refusal ?? this.#view
-    })
+    const refusal = this.#refusal(readRecords(this.#view, recordBytes), 1)
+    const conclude = (found: Refused | undefined) => (found === undefined ? this.#view : this.#checkAgain(recordBytes))
+    return refusal instanceof Promise ? refusal.then(conclude) : conclude(refusal)
   }
 
-  #refusal(recordBytes: Buffer, maxErrors: number): Refused | undefined {
-    const recordErrors: { batchIndex: number; message: string }[] = []
-    let batchIndex = 0
+  async #checkAgain(recordBytes: Buffer): Promise<Validation> {
+    if (!(await this.#validator.refresh()))
+      return refused('schemas-unavailable', 'The schema registry cannot validate records at the moment')
+    const refusal = await this.#refusal(readRecords(this.#view, recordBytes), maxRecordErrors)
+    if (refusal !== undefined) this.#validator.onRejected()
+    return refusal ?? this.#view
+  }
+
+  /** Goes on with `records` at `batchIndex`. */
+  #refusal(
+    records: Iterator<KafkaRecord, void>,
+    maxErrors: number,
+    recordErrors: { batchIndex: number; message: string }[] = [],
+    batchIndex = 0,
+  ): Refused | undefined | Promise<Refused | undefined> {
     try {
-      for (const record of readRecords(this.#view, recordBytes)) {
-        const message = this.#errorOf(record)
+      for (let step = records.next(); step.done !== true; step = records.next()) {
+        const message = this.#errorOf(step.value)
         if (message !== undefined && recordErrors.push({ batchIndex, message }) === maxErrors) break
-        batchIndex++
+        if (++batchIndex % recordsPerTurn === 0)
+          return nextTurn(this.#timers).then(() => this.#refusal(records, maxErrors, recordErrors, batchIndex))
       }
     } catch (error) {
       return refusalOfUnreadable(error)

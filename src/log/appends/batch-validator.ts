@@ -15,7 +15,7 @@ import {
   hasLinkedLz4Blocks,
   MissingCodecError,
   maxUnpackedBytes,
-  readRecords,
+  RecordCursor,
   walkCompressed,
   walkRecords,
 } from '../../protocol/index.ts'
@@ -255,7 +255,7 @@ function keyless(view: BatchView, recordBytes: Buffer): Refused {
   const message = 'Compacted topic cannot accept message without key'
   return {
     ...refused('invalid-record', 'One or more records have been rejected'),
-    recordErrors: recordsAtFault(view, recordBytes, message, (record) => record.key === null),
+    recordErrors: recordsAtFault(view, recordBytes, message, (record) => record.keyBytes < 0),
   }
 }
 
@@ -301,11 +301,11 @@ function recordsAtFault(
   view: BatchView,
   recordBytes: Buffer,
   message: string,
-  isAtFault: (record: { readonly key: Buffer | null; readonly timestamp: number }) => boolean,
+  isAtFault: (record: RecordCursor) => boolean,
 ): NonNullable<Refused['recordErrors']> {
   const errors: { batchIndex: number; message: string }[] = []
   let batchIndex = 0
-  for (const record of readRecords(view, recordBytes)) {
+  for (const record = new RecordCursor(view, recordBytes); record.next(); ) {
     if (isAtFault(record)) errors.push({ batchIndex, message })
     if (errors.length === maxRecordErrors) break
     batchIndex++

@@ -1,16 +1,19 @@
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
-import type { Offload, Timers } from '../../platform/index.ts'
+import { nextTurn, type Offload, type Timers } from '../../platform/index.ts'
 import {
   BatchView,
   isUnreadableBatch,
   maxUnpackedBytes,
   openRecordBytesOff,
-  readRecords,
+  RecordCursor,
 } from '../../protocol/index.ts'
 import { largestTimestampOf, type TimeIndexEntry } from '../segments/indexes.ts'
 import type { Segment } from '../segments/segment.ts'
 import { checkedBatches, checkedTimestampOf, checkStepBytes, clockSkewMs } from '../segments/timestamp-check.ts'
 import type { TimestampAndOffset } from '../types.ts'
+
+/** A compressed batch can have millions of records. */
+const recordsPerTurn = 100_000
 
 /** The part of a log to search. */
 export interface SearchedLog {
@@ -59,8 +62,7 @@ async function findNewerRecord(
     const batches = await segment.readBatches(position, checkStepBytes)
     for await (const [view, checked] of checkedBatches(batches, log)) {
       if (view.baseOffset >= endOffset) return undefined
-      const found =
-        checked < timestamp ? undefined : await findInBatch(view.bytes, timestamp, log.logStartOffset, log.offload)
+      const found = checked < timestamp ? undefined : await findInBatch(view.bytes, timestamp, log.logStartOffset, log)
       if (found !== undefined) return found.offset < endOffset ? found : undefined
     }
     position += batches.length
@@ -189,7 +191,7 @@ async function findRecord(
 ): Promise<TimestampAndOffset | undefined> {
   const bytes = Buffer.allocUnsafeSlow(place.sizeBytes)
   await segment.log.read(bytes, place.position)
-  return await findInBatch(bytes, timestamp, log.logStartOffset, log.offload)
+  return await findInBatch(bytes, timestamp, log.logStartOffset, log)
 }
 
 /**
@@ -200,13 +202,15 @@ export async function findInBatch(
   bytes: Buffer,
   timestamp: number,
   logStartOffset: Offset,
-  offload: Offload,
+  { offload, timers }: Pick<SearchedLog, 'offload' | 'timers'>,
 ): Promise<TimestampAndOffset | undefined> {
   const view = new BatchView(bytes)
   const leaderEpoch = view.leaderEpoch as LeaderEpoch
   try {
     const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, offload)
-    for (const record of readRecords(view, recordBytes)) {
+    const record = new RecordCursor(view, recordBytes)
+    for (let count = 1; record.next(); count++) {
+      if (count % recordsPerTurn === 0) await nextTurn(timers)
       if (record.timestamp >= timestamp && record.offset >= logStartOffset) {
         return { timestamp: record.timestamp, offset: record.offset, leaderEpoch }
       }

@@ -1,6 +1,8 @@
 /** A dead letter names its job by offset, and so does the record that lists retried jobs. */
+
 import type { Offset, TopicPartition } from '../../base/index.ts'
 import { deadLetterPrefix, type FetchedRecord, headerOf, retriedHeader } from '../../client/index.ts'
+import { EncodedHeaders, withHeaders, withoutHeaders } from '../../protocol/index.ts'
 import type { PositionMap } from './position-map.ts'
 
 const offsetHeader = `${deadLetterPrefix}offset`
@@ -28,7 +30,11 @@ export function withTranslatedJobs(record: FetchedRecord, positions: PositionMap
   )
   if (topic === undefined || !/^\d+$/.test(offset ?? '')) return record
   const value = Buffer.from(`${jobOffsetOf({ topic, partition: Number(partition) }, Number(offset), positions)}`)
-  return { ...record, headers: record.headers.map((each) => (each.key === offsetHeader ? { ...each, value } : each)) }
+  const { headers } = record
+  // Readers look the offset up by its name, so among many headers it may move to the end.
+  if (headers instanceof EncodedHeaders)
+    return { ...record, headers: withHeaders(withoutHeaders(headers, [offsetHeader]), [{ key: offsetHeader, value }]) }
+  return { ...record, headers: headers.map((each) => (each.key === offsetHeader ? { ...each, value } : each)) }
 }
 
 /** A job whose record has expired gets an offset beyond the end. A retry knows a later record there by its timestamp. */

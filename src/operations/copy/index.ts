@@ -63,7 +63,14 @@ export { promotionFence } from './promotion-fence.ts'
 export { readUnselectedQueueParts, unselectedQueueParts } from './queue-parts.ts'
 export { endOffsets, firstDifference, reachableEndOffsets, waitUntilQuiet } from './quiet.ts'
 export { batchAt, noBytes, recordsAt, wholeBatchesOf } from './raw-fetch.ts'
-export { type FollowedTopic, findResumePoints, hasSameContent, isSameBatch, type Stop } from './resume-point.ts'
+export {
+  type FollowedTopic,
+  findResumePoints,
+  hasSameContent,
+  isSameBatch,
+  RecordSeeker,
+  type Stop,
+} from './resume-point.ts'
 export { checkNoWorkers, restoreGroups, type SavedGroups } from './saved-groups.ts'
 export { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
 export {

@@ -165,12 +165,31 @@ export function isSameBatch(copy: BatchView, original: BatchView, isCompacted: b
   if (original.baseOffset > copy.lastOffset) return isCompacted
   if (original.lastOffset !== copy.lastOffset) return false
   if (copy.recordBytes.equals(original.recordBytes) && copy.maxTimestamp === original.maxTimestamp) return true
-  const recordsOf = (batch: BatchView) => [...readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))]
-  const originals = new Map(recordsOf(original).map((record) => [record.offset, record]))
-  return recordsOf(copy).every((record) => {
-    const other = originals.get(record.offset)
-    return other === undefined ? isCompacted : other.timestamp === record.timestamp && hasSameContent(record, other)
-  })
+  const originals = new RecordSeeker(original)
+  for (const record of readRecords(copy, openRecordBytes(copy, maxConsumedBatchBytes))) {
+    const other = originals.at(record.offset)
+    const isSame =
+      other === undefined ? isCompacted : other.timestamp === record.timestamp && hasSameContent(record, other)
+    if (!isSame) return false
+  }
+  return true
+}
+
+/** Finds the records of a batch at ascending offsets. A map of them could have millions of entries. */
+export class RecordSeeker {
+  readonly #records: Iterator<KafkaRecord, void>
+  #record: KafkaRecord | undefined
+
+  constructor(batch: BatchView) {
+    this.#records = readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))
+    this.#record = this.#records.next().value ?? undefined
+  }
+
+  at(offset: number): KafkaRecord | undefined {
+    while (this.#record !== undefined && this.#record.offset < offset)
+      this.#record = this.#records.next().value ?? undefined
+    return this.#record?.offset === offset ? this.#record : undefined
+  }
 }
 
 export function hasSameContent(left: KafkaRecord, right: KafkaRecord): boolean {

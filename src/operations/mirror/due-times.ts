@@ -1,6 +1,7 @@
 import { type ParsedTime, scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import { type FetchedRecord, headerOf } from '../../client/index.ts'
 import { Repeats } from '../../cron/index.ts'
+import { withHeaders, withoutHeaders } from '../../protocol/index.ts'
 
 const { at, after, repeat, zone } = scheduleHeaders
 const repeats = new Repeats()
@@ -13,8 +14,8 @@ export function withDueTime(record: FetchedRecord): FetchedRecord {
   const stated = statedDueTime((name) => headerOf(record, name), record.timestamp)
   const due = stated?.due ?? firstOccurrenceOf(record)
   if (stated?.name === at || due?.ok !== true || !Number.isFinite(due.ms)) return record
-  const others = record.headers.filter(({ key }) => key !== after)
-  return { ...record, headers: [...others, { key: at, value: Buffer.from(String(due.ms)) }] }
+  const others = withoutHeaders(record.headers, [after])
+  return { ...record, headers: withHeaders(others, [{ key: at, value: Buffer.from(String(due.ms)) }]) }
 }
 
 function firstOccurrenceOf(record: FetchedRecord): ParsedTime | undefined {

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { type FetchedRecord, listOffsets } from '../../client/index.ts'
+import { encodeHeaders, lastHeader, withHeaders } from '../../protocol/index.ts'
 import { hasSameContent, isScheduleTopic, policiesOf } from '../copy/index.ts'
 import { withDueTime } from './due-times.ts'
 import type { TopicPair } from './plan.ts'
@@ -98,16 +99,14 @@ export class LateRecords {
   #toAppend(record: FetchedRecord): FetchedRecord {
     if (!this.#hasAppendTime) return record
     const { headers } = isScheduleTopic(this.pair.target!) ? withDueTime(record) : record
-    return { ...record, headers: [...headers, { key: originHeader, value: Buffer.from(String(record.offset)) }] }
+    return {
+      ...record,
+      headers: withHeaders(headers, [{ key: originHeader, value: Buffer.from(String(record.offset)) }]),
+    }
   }
 
   #identityOf({ timestamp, key, value, headers }: FetchedRecord): string {
-    return digestOf([
-      this.#hasAppendTime ? null : String(timestamp),
-      key,
-      value,
-      ...headers.flatMap((each) => [each.key, each.value]),
-    ])
+    return digestOf([this.#hasAppendTime ? null : String(timestamp), key, value, encodeHeaders(headers)])
   }
 }
 
@@ -131,7 +130,7 @@ export class KeptRecords {
   /** True if the record must not follow these: it was appended from one of them, or is an older value of one's key. */
   covers({ timestamp, key, value, headers }: FetchedRecord): boolean {
     if (this.count === 0) return false
-    const origin = headers.findLast((header) => header.key === originHeader)?.value ?? timestamp
+    const origin = lastHeader(headers, originHeader)?.value ?? timestamp
     if (this.#byContent.get(digestOf([String(origin), key, value]))?.shift() !== undefined) return true
     return timestamp < (this.#newestMs.get(digestOf([key])) ?? timestamp)
   }

@@ -2,6 +2,7 @@
 
 import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
+  batchesOf,
   type Cluster,
   earliest,
   expectNoError,
@@ -9,7 +10,7 @@ import {
   fetchRaw,
   listOffsets,
   RequestRefusedError,
-  recordsOf,
+  slicesOf,
   TopicWriter,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -72,16 +73,17 @@ export async function* recordsIn(
   const readLimits = { maxWaitMs: 100, maxBytes, partitionMaxBytes: maxBytes, isolationLevel }
   const name = partitionName(place)
   for (let fetchOffset = from; fetchOffset < end; ) {
-    const slice = await cluster.retrying(async () => {
+    const batches = await cluster.retrying(async () => {
       const leader = await cluster.leaderOf(place.topic, place.partition)
       const position = { ...place, fetchOffset, currentLeaderEpoch: cluster.leaderEpochOf(place) }
       const fetched = (await fetchRaw(leader, [position], readLimits)).get(name)
       expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
-      const found = recordsOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)
-      if (found.nextOffset > fetchOffset) return found
+      const found = [...batchesOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)]
+      if ((found.at(-1)?.batch.lastOffset ?? -1) >= fetchOffset) return found
       throw new RequestRefusedError(`Fetch of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE, 'A transaction is open')
     })
-    for (const record of slice.records) if (record.offset >= fetchOffset && record.offset < end) yield record
-    fetchOffset = slice.nextOffset
+    for (const { records } of slicesOf(batches, place))
+      for (const record of records) if (record.offset >= fetchOffset && record.offset < end) yield record
+    fetchOffset = batches.at(-1)!.batch.lastOffset + 1
   }
 }

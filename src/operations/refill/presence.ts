@@ -20,6 +20,7 @@ import {
   mirrorSettingsOf,
   noBytes,
   policiesOf,
+  RecordSeeker,
   recordsAt,
   TargetLog,
   wholeBatchesOf,
@@ -124,14 +125,14 @@ class LiveBatches {
     let theirs = await this.#seek(ours.baseOffset)
     const isAligned = theirs?.baseOffset === ours.baseOffset && theirs.maxTimestamp === ours.maxTimestamp
     if (isAligned && theirs!.recordBytes.equals(ours.recordBytes)) return true
-    let others = recordsOf(theirs)
-    for (const record of recordsOf(ours).values()) {
+    let others = theirs && new RecordSeeker(theirs)
+    for (const record of recordsOf(ours)) {
       if (record.offset < this.#bounds.startOffset) continue
       if (theirs !== undefined && theirs.lastOffset < record.offset) {
         theirs = await this.#seek(record.offset)
-        others = recordsOf(theirs)
+        others = theirs && new RecordSeeker(theirs)
       }
-      const other = others.get(record.offset)
+      const other = others?.at(record.offset)
       if (other === undefined) {
         if (this.#absent === undefined || !(ours.isControl || this.#absent.add(record))) return false
       } else if (ours.isControl) {
@@ -201,7 +202,7 @@ class AbsentKeys {
     const { producerId, isControl, isTransactional } = batch
     if (this.size === 0) return void this.#undecided.clear()
     const newer = this.#undecided.get(producerId) ?? new Map<string, Version>()
-    for (const { key, offset, timestamp } of isControl ? [] : recordsOf(batch).values()) {
+    for (const { key, offset, timestamp } of isControl ? [] : recordsOf(batch)) {
       const digest = key === null ? '' : digestOf(key)
       if (this.#versions.has(digest)) newer.set(digest, { offset, timestamp })
     }
@@ -220,8 +221,6 @@ function digestOf(key: Buffer): string {
   return hash('sha256', key, 'base64')
 }
 
-/** By offset. */
-function recordsOf(batch: BatchView | undefined): Map<Offset, KafkaRecord> {
-  const records = batch === undefined ? [] : [...readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))]
-  return new Map(records.map((record) => [record.offset, record]))
+function recordsOf(batch: BatchView): Iterable<KafkaRecord> {
+  return readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))
 }

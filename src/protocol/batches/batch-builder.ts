@@ -3,13 +3,14 @@ import { type Codec, codecId, compress } from '../compression/compression.ts'
 import { setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
 import { setVarint, varintSize } from '../encoding/varint.ts'
 import { BatchView, batchBits, batchHeaderBytes } from './batch-view.ts'
+import { type EncodedHeaders, encodedSizeOf, type HeaderInput, setHeaders } from './record-headers.ts'
 
 export interface RecordInput {
   /** Milliseconds since 1970; -1 for none. */
   readonly timestamp: number
   readonly key?: Uint8Array | null
   readonly value?: Uint8Array | null
-  readonly headers?: readonly { readonly key: string; readonly value: Uint8Array | null }[]
+  readonly headers?: readonly HeaderInput[] | EncodedHeaders
 }
 
 /** The header fields that do not follow from the records. */
@@ -97,12 +98,7 @@ function encodeRecords(records: readonly RecordInput[], baseTimestamp: number): 
     position = setNullableBytes(bytes, position, record.key ?? null)
     position = setNullableBytes(bytes, position, record.value ?? null)
     const headers = record.headers ?? []
-    position = setVarint(bytes, position, headers.length)
-    for (const { key, value } of headers) {
-      position = setVarint(bytes, position, Buffer.byteLength(key))
-      position += bytes.write(key, position, 'utf8')
-      position = setNullableBytes(bytes, position, value)
-    }
+    position = setHeaders(bytes, setVarint(bytes, position, headers.length), headers)
   }
   assert(position === total, 'records take the bytes that were counted')
   return bytes
@@ -113,11 +109,7 @@ function recordSize(record: RecordInput, index: number, baseTimestamp: number): 
   const headers = record.headers ?? []
   let size = 1 + varintSize(record.timestamp - baseTimestamp) + varintSize(index)
   size += nullableSize(record.key ?? null) + nullableSize(record.value ?? null) + varintSize(headers.length)
-  for (const { key, value } of headers) {
-    const keyBytes = Buffer.byteLength(key)
-    size += varintSize(keyBytes) + keyBytes + nullableSize(value)
-  }
-  return size
+  return size + encodedSizeOf(headers)
 }
 
 function nullableSize(value: Uint8Array | null): number {

@@ -1,6 +1,7 @@
 import { setVarint, varintSize } from '../encoding/varint.ts'
 import { type BatchStamps, sealBatch } from './batch-builder.ts'
 import { BatchView, batchHeaderBytes } from './batch-view.ts'
+import { EncodedHeaders } from './record-headers.ts'
 import { type KafkaRecord, readRecords } from './records.ts'
 
 /** A string is written as UTF-8. */
@@ -9,7 +10,7 @@ export type RecordPart = string | Uint8Array | null
 export interface RecordParts {
   readonly key?: RecordPart | undefined
   readonly value?: RecordPart | undefined
-  readonly headers?: readonly { readonly key: string; readonly value: RecordPart }[] | undefined
+  readonly headers?: readonly { readonly key: string; readonly value: RecordPart }[] | EncodedHeaders | undefined
 }
 
 /** Up to this length a loop in JavaScript is faster than a call into the runtime. */
@@ -125,12 +126,17 @@ function setField(bytes: Buffer, position: number, part: RecordPart, length: num
 
 function headersSize(headers: NonNullable<RecordParts['headers']>): number {
   let size = varintSize(headers.length)
+  if (headers instanceof EncodedHeaders) return size + headers.bytes.length
   for (const { key, value } of headers) size += fieldSize(partLength(key)) + fieldSize(partLength(value))
   return size
 }
 
 function setHeaders(bytes: Buffer, start: number, headers: NonNullable<RecordParts['headers']>): void {
   let position = setVarint(bytes, start, headers.length)
+  if (headers instanceof EncodedHeaders) {
+    headers.bytes.copy(bytes, position)
+    return
+  }
   for (const { key, value } of headers) {
     position = setField(bytes, position, key, partLength(key))
     position = setField(bytes, position, value, partLength(value))

@@ -1,7 +1,8 @@
 import { addTimestamps, setVarint, VarintReader, varintSize } from '../encoding/varint.ts'
 import { CorruptBatchError } from '../faults.ts'
 import type { BatchView } from './batch-view.ts'
-import { beginRecord, checkCount, endRecord, type RecordContent, readHeaders, skipHeaders } from './records.ts'
+import { readHeaders, skipHeaders } from './record-headers.ts'
+import { beginRecord, checkCount, endRecord, type RecordContent } from './records.ts'
 
 /** Maximum growth of a record whose timestamp is rebased: nine bytes for the delta and two for the length. */
 export const maxRebaseGrowthBytes = 11

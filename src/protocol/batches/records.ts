@@ -3,6 +3,7 @@ import { type Codec, codecById, decompress } from '../compression/compression.ts
 import { addTimestamps, type FieldReader, setVarint, VarintReader, varintSize } from '../encoding/varint.ts'
 import { CorruptBatchError } from '../faults.ts'
 import { BatchView } from './batch-view.ts'
+import { copyBytes, type RecordHeaders, readHeaders, skipHeaders } from './record-headers.ts'
 import { RecordTally } from './record-tally.ts'
 
 /**
@@ -21,22 +22,15 @@ export interface KafkaRecord {
   /** Slices of the batch, or of the memory it was unpacked to. */
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers: readonly RecordHeader[]
+  readonly headers: RecordHeaders
 }
 
 export type RecordContent = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
-
-export interface RecordHeader {
-  readonly key: string
-  readonly value: Buffer | null
-}
 
 /** The least a record takes: seven fields of a byte each. */
 const minRecordBytes = 7
 const maxLengthBytes = 5
 const chunkMarginBytes = 10
-const minHeaderBytes = 2
-const noHeaders: readonly RecordHeader[] = []
 
 /**
  * The records of a batch as they were before the codec packed them. Throws `CorruptBatchError`, or `BatchTooLargeError`
@@ -49,7 +43,7 @@ export function openRecordBytes(batch: BatchView, maxBytes: number): Buffer {
 
 /**
  * The records, first to last. `recordBytes` is what `openRecordBytes` gave. Throws `CorruptBatchError` when the inside
- * isn't what the header says. The view may be moved on meanwhile.
+ * isn't what the header says. The view may be moved on meanwhile. A batch can have millions of records, so keep only some.
  */
 export function readRecords(batch: BatchView, recordBytes: Buffer): Generator<KafkaRecord, void, undefined> {
   return generateRecords(new BatchView(batch.buffer, batch.position), recordBytes)
@@ -190,13 +184,6 @@ export function renumberRecords(recordBytes: Buffer, count: number): Buffer {
   return copy.subarray(0, at)
 }
 
-/** Returns the end position in `target`. A batch can have millions of tiny records, for which a native call is too slow. */
-function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): number {
-  if (end - start > 32) source.copy(target, at, start, end)
-  else for (let i = start; i < end; i++) target[at + i - start] = source[i]!
-  return at + end - start
-}
-
 /** Passes over one record and throws for the first thing that is wrong with it. It is the reference for `RecordTally.addMany`. */
 function walkRecord(reader: FieldReader, tally: RecordTally, maxBytes = Infinity): void {
   const { index } = tally
@@ -245,45 +232,4 @@ export function beginRecord(reader: FieldReader): number {
 
 export function endRecord(reader: FieldReader, end: number, index: number): void {
   if (reader.position !== end) throw new CorruptBatchError(`Record ${index} is not as long as it claims`)
-}
-
-function headerCount(reader: FieldReader, end: number): number {
-  const count = reader.varint()
-  if (count < 0 || count * minHeaderBytes > end - reader.position) {
-    throw new CorruptBatchError(`Record claims ${count} headers with ${end - reader.position} bytes left`)
-  }
-  return count
-}
-
-export function skipHeaders(reader: FieldReader, end: number): void {
-  for (let count = headerCount(reader, end); count > 0; count--) {
-    reader.skip(headerKeyLength(reader))
-    const valueLength = reader.varint()
-    if (valueLength > 0) reader.skip(valueLength)
-  }
-}
-
-/** The headers of a record whose value ends at `position`. */
-export function headersAt(recordBytes: Buffer, position: number): readonly RecordHeader[] {
-  return readHeaders(new VarintReader(recordBytes, position), recordBytes.length)
-}
-
-export function readHeaders(reader: VarintReader, end: number): readonly RecordHeader[] {
-  const count = headerCount(reader, end)
-  if (count === 0) return noHeaders
-  const headers: RecordHeader[] = []
-  for (let i = 0; i < count; i++) {
-    const length = headerKeyLength(reader)
-    const start = reader.position
-    reader.skip(length)
-    const key = reader.bytes.toString('utf8', start, start + length)
-    headers.push({ key, value: reader.nullableBytes() })
-  }
-  return headers
-}
-
-function headerKeyLength(reader: FieldReader): number {
-  const length = reader.varint()
-  if (length < 0) throw new CorruptBatchError('Header has no key')
-  return length
 }

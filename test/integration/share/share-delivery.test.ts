@@ -459,7 +459,7 @@ describe('dead letters', () => {
     return (await readPartition(admin, 'dlq.jobs', 0)).flatMap(({ records }) =>
       records.map(({ key, value, headers }) => ({
         record: [key, value].map((bytes) => bytes?.toString().trim()),
-        ...Object.fromEntries(headers.map((each) => [each.key.replace('__dlq.errors.', ''), String(each.value)])),
+        ...Object.fromEntries([...headers].map((each) => [each.key.replace('__dlq.errors.', ''), String(each.value)])),
       })),
     )
   }

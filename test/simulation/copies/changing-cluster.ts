@@ -1,4 +1,5 @@
 /** Changes the topics, groups and queues of a cluster at random, and remembers when each change was acknowledged. */
+
 import { partitionName } from '../../../src/base/index.ts'
 import {
   alterShareOffsets,
@@ -9,7 +10,6 @@ import {
   deleteRecords,
   deleteTopics,
   fetchRaw,
-  recordsOf,
   TopicWriter,
 } from '../../../src/client/index.ts'
 import { readGroups } from '../../../src/operations/copy/group-offsets.ts'
@@ -18,6 +18,7 @@ import { endOffsets } from '../../../src/operations/copy/quiet.ts'
 import { noBytes } from '../../../src/operations/copy/raw-fetch.ts'
 import { readShareGroups } from '../../../src/operations/copy/share-groups.ts'
 import { ShareStates } from '../../../src/operations/copy/share-states.ts'
+import { recordsOf } from '../../support/clients/fetched-records.ts'
 
 /** A number that only grows. */
 type Steps = { readonly value: number; readonly atMs: number }[]

@@ -1,7 +1,8 @@
 import type { KafkaRecord } from '../../../src/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 
-const textOf = ({ headers }: KafkaRecord, name: string) => headers.find(({ key }) => key === name)?.value?.toString()
+const textOf = ({ headers }: KafkaRecord, name: string) =>
+  [...headers].find(({ key }) => key === name)?.value?.toString()
 
 /** Clients mark their cancellations, and give times as numbers. The broker does neither. */
 function isByBroker(record: KafkaRecord): boolean {

@@ -1,7 +1,7 @@
 import type { TopicPartition } from '../../../src/base/index.ts'
-import { recordsOf } from '../../../src/client/index.ts'
 import { transactionsTopic } from '../../../src/config/index.ts'
 import { apis, buildBatch, ErrorCode, type KafkaRecord, type RecordInput } from '../../../src/protocol/index.ts'
+import { recordsOf } from '../../support/clients/fetched-records.ts'
 import { createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
 import type { ClientWorld } from '../node/world.ts'
@@ -73,7 +73,9 @@ export class ScheduleWorkload {
     for (; ; await this.#admin.sleep(5 * retryMs)) {
       const scheduled = await this.#readCommitted(schedulePartition)
       const replay = new Replay(scheduled)
-      const repeats = [...replay.pending.values()].filter(({ headers }) => headers.some(({ key }) => key === 'repeat'))
+      const repeats = [...replay.pending.values()].filter(({ headers }) =>
+        [...headers].some(({ key }) => key === 'repeat'),
+      )
       if (repeats.length > 0) {
         await produce(this.#admin, buildBatch({ records: repeats.map(({ key }) => cancellation(key!)) }))
       }

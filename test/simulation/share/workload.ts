@@ -171,7 +171,7 @@ export class Queue {
       for (const batch of batchesOf(records?.length ? [records] : [])) {
         offset = batch.lastOffset + 1
         for (const { value, headers } of readRecords(batch, openRecordBytes(batch, 2 ** 20))) {
-          const header = (name: string) => Number(headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value)
+          const header = (name: string) => Number([...headers].find(({ key }) => key === `__dlq.errors.${name}`)?.value)
           const entry = ledger.entry(header('partition'), header('offset'))
           lettered.add(entry.name)
           if (!entry.sent.has('reject') && entry.maxDeliveryCount < deliveryLimit)

@@ -33,7 +33,7 @@ test.each<[unknown, object]>([
   ]),
 ])('add() with the options %j makes the record %j', (options, expected) => {
   const { record, isScheduled } = recordOf('text', options)
-  const headers = record.headers!.map(({ key, value }) => `${key}=${value}`)
+  const headers = [...record.headers!].map(({ key, value }) => `${key}=${value}`)
   expect({ isScheduled, key: record.key?.toString(), headers }).toEqual(expected)
   expect(record.value!.toString()).toBe('"text"')
 })

@@ -1,6 +1,6 @@
 import { type Cluster, type FetchedRecord, Fetcher, type Range } from '../../../client/index.ts'
 import type { Platform } from '../../../platform/index.ts'
-import { BatchTooLargeError, openRecordBytesOff } from '../../../protocol/index.ts'
+import { BatchTooLargeError, headersSizeOf, openRecordBytesOff } from '../../../protocol/index.ts'
 
 const maxUnpackedBytes = 32 * 1024 * 1024
 /** A reader works for this long before it pauses. */
@@ -67,7 +67,5 @@ export async function readGently(
 }
 
 export function recordBytes({ key, value, headers }: FetchedRecord): number {
-  let size = (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) size += header.key.length + (header.value?.length ?? 0)
-  return size
+  return (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers)
 }

@@ -4,11 +4,11 @@ import type { CallContext } from './call.ts'
 import { decodingFor } from './decoding.ts'
 import { readGently, recordBytes } from './gentle-reader.ts'
 import type { Input } from './input.ts'
-import { type Message, shortened } from './preview.ts'
+import { type Message, maxShownHeaders, shortened } from './preview.ts'
 import { readableRanges } from './ranges.ts'
 
 const maxWholeBytes = 4 * 1024 * 1024
-const wholeLimits = { valueBytes: maxWholeBytes, fieldBytes: maxWholeBytes, headers: Number.POSITIVE_INFINITY }
+const wholeLimits = { valueBytes: maxWholeBytes, fieldBytes: maxWholeBytes, headers: maxShownHeaders }
 const beginningLimits = { valueBytes: 16 * 1024, fieldBytes: 4096, headers: 200 }
 
 /** One record: whole, or the beginning of each of its parts if it is large. */

@@ -9,10 +9,12 @@ import {
   startingOffsetsEach,
   TopicWriter,
 } from '../../../client/index.ts'
+import { firstHeader, hasHeaderValue, headerList } from '../../../protocol/index.ts'
 import type { CallContext } from './call.ts'
 import { type DecodedRecord, decodingFor } from './decoding.ts'
 import { encodedContent } from './encoding.ts'
 import type { Input } from './input.ts'
+import { isSearchedAsBytes } from './preview.ts'
 import { readableRanges, sizeOf } from './ranges.ts'
 import { RecordFields } from './record-fields.ts'
 import { type SearchResult, search } from './search.ts'
@@ -118,10 +120,10 @@ function matcherOf(input: Input): (record: DecodedRecord) => boolean {
     tests.push(({ key, decoded }) => wanted.some((each) => key?.equals(each)) || texts.includes(decoded?.key?.json))
   }
   if (input.has('header')) {
-    const [name, ...parts] = input.text('header').split('=')
+    const [name = '', ...parts] = input.text('header').split('=')
     const wanted = parts.length === 0 ? undefined : Buffer.from(parts.join('='))
     tests.push(({ headers }) =>
-      headers.some(({ key, value }) => key === name && (wanted === undefined || value?.equals(wanted))),
+      wanted === undefined ? firstHeader(headers, name) !== undefined : hasHeaderValue(headers, name, wanted),
     )
   }
   if (input.has('text')) {
@@ -131,7 +133,9 @@ function matcherOf(input: Input): (record: DecodedRecord) => boolean {
       ({ key, value, headers, decoded }) =>
         has(decoded?.value?.json ?? value) ||
         has(decoded?.key?.json ?? key) ||
-        headers.some((each) => has(each.key) || has(each.value)),
+        (isSearchedAsBytes(headers)
+          ? has(headers.bytes)
+          : headerList(headers).some((each) => has(each.key) || has(each.value))),
     )
   }
   return (record) => tests.every((test) => test(record))

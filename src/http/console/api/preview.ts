@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { crc32 } from 'node:zlib'
 import { type RecordJson, recordJson } from '../../../client/index.ts'
+import { EncodedHeaders, leadingHeaders, type RecordHeaders } from '../../../protocol/index.ts'
 import type { Decoded, DecodedParts } from '../../../schemas/index.ts'
 import type { DecodedRecord } from './decoding.ts'
 import { recordBytes } from './gentle-reader.ts'
@@ -13,6 +14,8 @@ interface Limits {
   readonly headers: number
 }
 
+/** The view of one record shows this many headers, and the number of the others. */
+export const maxShownHeaders = 10_000
 const listLimits: Limits = { valueBytes: 2048, fieldBytes: 256, headers: 16 }
 /** Characters around a match. Few come before it, so that it shows on a phone. */
 const excerpt = { before: 12, after: 80 }
@@ -71,9 +74,10 @@ export function shortened(record: DecodedRecord, limits: Limits): Message {
     ...record,
     key: record.key && cut(record.key),
     value: record.value && cut(record.value, limits.valueBytes),
-    headers: record.headers
-      .slice(0, limits.headers)
-      .map(({ key, value }) => ({ key: cut(Buffer.from(key)).toString(), value: value && cut(value) })),
+    headers: leadingHeaders(record.headers, limits.headers).map(({ key, value }) => ({
+      key: cut(Buffer.from(key)).toString(),
+      value: value && cut(value),
+    })),
   })
   const { key, value } = record.decoded ?? {}
   return Object.assign(json, {
@@ -107,6 +111,12 @@ function matchIn({ key, value, headers, decoded }: DecodedRecord, pattern: RegEx
   }
   let match =
     find('value', decoded?.value?.json ?? value?.toString()) ?? find('key', decoded?.key?.json ?? key?.toString())
+  if (isSearchedAsBytes(headers)) return match ?? find('header', headers.bytes.toString())
   for (const header of headers) match ??= find('header', `${header.key}=${header.value ?? ''}`)
   return match
+}
+
+/** Making two strings for each of millions of headers would take seconds. Their bytes are searched as one text instead. */
+export function isSearchedAsBytes(headers: RecordHeaders): headers is EncodedHeaders {
+  return headers instanceof EncodedHeaders && headers.length > maxShownHeaders
 }

@@ -2,6 +2,7 @@ import { jobHeaders, RookeryError, scheduleSuffix } from '../../../base/index.ts
 import { type Cluster, deadLetterPrefix, type FetchedRecord } from '../../../client/index.ts'
 import { scheduleTargetOf } from '../../../config/index.ts'
 import { noLeader, type TopicImage } from '../../../metadata/index.ts'
+import { firstHeader } from '../../../protocol/index.ts'
 import type { CallContext } from './call.ts'
 import { readGently } from './gentle-reader.ts'
 import { imageOf } from './image.ts'
@@ -98,6 +99,6 @@ async function endsInJob(cluster: Cluster, topic: string, { platform }: CallCont
 /** A dead letter keeps the headers of its job. */
 function isJob({ headers }: FetchedRecord): boolean {
   return (
-    headers.some(({ key }) => key === jobHeaders.id) && !headers.some(({ key }) => key.startsWith(deadLetterPrefix))
+    firstHeader(headers, jobHeaders.id) !== undefined && firstHeader(headers, `${deadLetterPrefix}offset`) === undefined
   )
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { recordsOf } from '../../../../src/client/consumer/batches.ts'
 import { buildBatch, buildControlBatch } from '../../../../src/protocol/index.ts'
+import { recordsOf } from '../../../support/clients/fetched-records.ts'
 
 const place = { topic: 't', partition: 3 }
 const record = (value: string) => ({ timestamp: 5, value: Buffer.from(value) })
