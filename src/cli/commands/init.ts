@@ -103,7 +103,10 @@ async function newAuthority(stage: AuthorityStage, { dir, validFor }: InitOption
   await replaceAuthority(dir, stage, validFor)
   const path = join(dir, operatorFolder, 'ca.pem')
   return {
-    trust: [`Make every application trust ${path}, which has both CAs now. Then go on with --new-ca use.`],
+    trust: [
+      `Make every application trust ${path}, which has both CAs now. Then go on with --new-ca use.`,
+      `Into a trust store of Java's, import ${join(dir, operatorFolder, 'next-ca.pem')}: keytool reads only the first CA of a file.`,
+    ],
     use: ['The nodes then have certificates of the new CA. Go on with --new-ca finish.'],
     finish: [`Then give the applications ${path} again, which no longer has the old CA.`],
   }[stage]

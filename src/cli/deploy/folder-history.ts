@@ -5,9 +5,9 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { messageOf } from '../../base/index.ts'
 import { operatorFolder } from '../init/cluster-plan.ts'
-import { writePrivateFile } from '../local-files/private-files.ts'
+import { writeFileLike } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
-import { revisionsOf } from './folder-revisions.ts'
+import { isCheckoutBefore, revisionsOf, settingsIdOf } from './folder-revisions.ts'
 import type { Hosts } from './hosts.ts'
 import type { DeployNote, FolderHistory, HostState, Wanted } from './model.ts'
 
@@ -15,8 +15,23 @@ export const historyFile = `${operatorFolder}/deploys.txt`
 const header = '# The deploys that this copy of the folder knows. Share this file with the rest of the folder.\n'
 
 export function readHistory(directory: string): FolderHistory {
-  const deployIds = historyText(directory).match(/^[\da-f-]{36}/gm) ?? []
-  return { place: `${hostname()}:${realpathSync(directory)}`, deployIds, revisions: revisionsOf(directory) }
+  // A plan asks several times for each host, and each answer takes several runs of Git.
+  const answers = new Map<string, boolean>()
+  const isBefore = (note: DeployNote): boolean => {
+    if (!answers.has(note.id)) answers.set(note.id, isCheckoutBefore(directory, note))
+    return answers.get(note.id)!
+  }
+  const folder = { place: `${hostname()}:${realpathSync(directory)}`, revisions: revisionsOf(directory), isBefore }
+  try {
+    return { ...folder, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
+  } catch (error) {
+    return { ...folder, deployIds: [], readFault: messageOf(error) }
+  }
+}
+
+export function historyWarnings({ readFault }: FolderHistory): string[] {
+  if (readFault === undefined) return []
+  return [`${historyFile} counts as missing, so this folder may count as an older copy. ${readFault}`]
 }
 
 function historyText(directory: string): string {
@@ -33,8 +48,10 @@ export function parseNote(text: string): DeployNote | undefined {
   }
 }
 
-export function hasMissed({ place, deployIds, revisions }: FolderHistory, note: DeployNote): boolean {
+export function hasMissed({ place, deployIds, revisions, isBefore }: FolderHistory, note: DeployNote): boolean {
   if (note.revision !== undefined && revisions?.includes(note.revision)) return false
+  // Git ignores deploys.txt, so that file still lists the last deploy after `git checkout` of an earlier commit.
+  if (isBefore?.(note) === true) return true
   return !deployIds.includes(note.id) && (note.isInFolder || note.place !== place)
 }
 
@@ -67,8 +84,7 @@ async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges 
     notes.flatMap(({ id, time, place }) => (deployIds.includes(id) ? [] : `${id} ${time} ${place}\n`)),
   )
   if (lines.size === 0) return
-  const text = historyText(directory) + [...lines].join('')
-  const fault = await writePrivateFile(join(directory, historyFile), text).then(() => undefined, messageOf)
+  const fault = await addToHistory(directory, lines).then(() => undefined, messageOf)
   if (!hasChanges) return
   if (fault !== undefined)
     hosts.say(`Warning: ${historyFile} cannot be written, so copies of this folder will count as older: ${fault}`)
@@ -77,10 +93,17 @@ async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges 
     isInFolder: fault === undefined,
     hasSharedSettings: !wanted.lacksSharedSettings,
     revision: wanted.history?.revisions?.[0],
+    settingsId: settingsIdOf(directory),
   }
   // A full disk on one host must not hold up a change of another.
   const warn = (error: unknown) => hosts.say(`Warning: this deploy could not be noted on ${messageOf(error)}`)
   await Promise.all(
     members.map(({ host }) => hosts.call(host, ['write_note'], { note: JSON.stringify(note) }).catch(warn)),
   )
+}
+
+/** Fails if the file cannot be read, because replacing it would lose a colleague's lines. */
+async function addToHistory(directory: string, lines: Iterable<string>): Promise<void> {
+  const text = historyText(directory) + [...lines].join('')
+  await writeFileLike(join(directory, historyFile), text, join(directory, operatorFolder, 'cluster.json'))
 }

@@ -95,10 +95,25 @@ unknown_peers() {
   for peer in $peers; do { getent ahosts "$peer" >/dev/null || [ $? != 2 ] || echo "$peer"; } & done
   wait
 }
+# Prints each NAME=VALUE of the unit on a line. systemd separates them by blanks, and puts some in double quotes. The shell
+# must not read that text: older versions of systemd leave a $, ; or ( in a password without quotes.
+unit_variables() {
+  property Environment | awk '{
+    word = ""; quoted = 0
+    for (i = 1; i <= length($0) + 1; i++) {
+      c = substr($0, i, 1)
+      if (quoted && c == "\\") word = word substr($0, ++i, 1)
+      else if (c == "\"" && (quoted || word == "")) quoted = !quoted
+      else if (c != "" && (quoted || c != " ")) word = word c
+      else { if (word ~ /^[A-Za-z_][A-Za-z_0-9]*=/) print word; word = "" }
+    }
+  }'
+}
 # The variables of the unit and its drop-ins may set or fill in settings.
 use_environment() {
-  eval "set -- $(property Environment)"
-  for variable; do export "${variable?}"; done
+  while IFS= read -r line; do [ -z "$line" ] || export "${line?}"; done <<END
+$(unit_variables)
+END
   for file in $(property EnvironmentFiles | cut -d ' ' -f 1); do
     [ -r "$file" ] || continue
     while IFS= read -r line; do [ -z "$line" ] || export "${line?}"; done <<END

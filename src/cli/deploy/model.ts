@@ -36,6 +36,10 @@ export interface FolderHistory {
   readonly deployIds: readonly string[]
   /** See `revisionsOf`. */
   readonly revisions?: readonly string[]
+  /** True if Git shows that the checkout is from before that deploy. */
+  readonly isBefore?: (note: DeployNote) => boolean
+  /** The reason why `deploys.txt` cannot be read. The file then counts as missing. */
+  readonly readFault?: string | undefined
 }
 
 /** A host's note of the last deploy that changed the cluster. */
@@ -48,6 +52,8 @@ export interface DeployNote {
   readonly hasSharedSettings: boolean
   /** Set if the folder was a clean checkout. */
   readonly revision?: string | undefined
+  /** Git's id of the deployed cluster.properties, if the folder was a checkout. The file may be committed only afterwards. */
+  readonly settingsId?: string | undefined
 }
 
 export interface WantedMachine extends Machine {

@@ -7,7 +7,7 @@ import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile }
 import { nodeProperties } from '../init/machine-files.ts'
 import { adminPasswordIn, unappliedPasswords } from '../init/passwords.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
-import { readHistory } from './folder-history.ts'
+import { historyWarnings, readHistory } from './folder-history.ts'
 import type { Admin, Wanted, WantedMachine } from './model.ts'
 import { advertisedAddressOf, mergedSettings, settingsOf } from './node-settings.ts'
 
@@ -45,14 +45,15 @@ export function readWanted(
     (name) =>
       `passwords.${name} in ${planPath} is not deployed, because the folder's other files have another. \`${suggested`rookery init --apply-password ${name}`}\` writes it into them. If theirs is the newer one, copy it to cluster.json`,
   )
+  const history = readHistory(directory)
   return {
     clusterId: plan.clusterId,
     machines,
     removed,
     admin,
-    warnings,
+    warnings: [...warnings, ...historyWarnings(history)],
     lacksSharedSettings: !existsSync(sharedPath),
-    history: readHistory(directory),
+    history,
     changedAdmin: password !== undefined && formerPasswords.length > 0 ? { name: 'admin', password } : undefined,
   }
 }

@@ -6,7 +6,7 @@ import { messageOf } from '../../base/index.ts'
 import { certificateFault, createAuthority, issueCertificate, type KeyAndCertificate } from '../../platform/index.ts'
 import { javaProperties } from '../connection/client-files.ts'
 import { UsageError } from '../exit.ts'
-import { claimPrivateFolder, createPrivateFiles, writePrivateFile } from '../local-files/private-files.ts'
+import { claimPrivateFolder, createPrivateFiles, writeFolderFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
 import { note } from '../terminal/output.ts'
 import {
@@ -173,7 +173,7 @@ export class ClusterFolder {
     if (host !== old.host) await this.add([machine])
     else {
       await this.renew([machine], 'new-keys')
-      await writePrivateFile(
+      await writeFolderFile(
         this.pathOf(machine, 'node.properties'),
         withSetting(this.#settingsOf(machine), generationKey, `${generation}`),
       )
@@ -190,7 +190,7 @@ export class ClusterFolder {
       machines.map((machine, index) => this.#issue(machine, keys === 'same-keys' ? ownKeys[index] : undefined)),
     )
     for (const [index, machine] of machines.entries()) {
-      if (existsSync(this.pathOf(machine))) await writePrivateFile(this.pathOf(machine, 'node.pem'), pems[index]!)
+      if (existsSync(this.pathOf(machine))) await writeFolderFile(this.pathOf(machine, 'node.pem'), pems[index]!)
       else await this.#createMachine(machine, pems[index]!)
     }
   }
@@ -253,7 +253,7 @@ export function readPlan(directory: string): ClusterPlan {
 }
 
 export function writePlan(directory: string, plan: ClusterPlan): Promise<void> {
-  return writePrivateFile(join(directory, operatorFolder, 'cluster.json'), `${JSON.stringify(plan, undefined, 2)}\n`)
+  return writeFolderFile(join(directory, operatorFolder, 'cluster.json'), `${JSON.stringify(plan, undefined, 2)}\n`)
 }
 
 /** A key and its certificate, followed by the intermediate CAs. Without `oldKey`, the key is new. */
@@ -280,7 +280,7 @@ async function updateAddresses(
   if (!existsSync(path) || `${before}` === `${after}`) return
   const text = readSettingsFile(path)
   if (settingIn(text, key)?.replace(/\s/g, '') === `${before}`)
-    await writePrivateFile(path, withSetting(text, key, `${after}`))
+    await writeFolderFile(path, withSetting(text, key, `${after}`))
   else note(`${path} was edited, and stays as it is. Set ${key}=${after} in it`)
 }
 

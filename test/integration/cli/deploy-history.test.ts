@@ -1,7 +1,8 @@
-import { appendFile, rm } from 'node:fs/promises'
+import { appendFile, chmod, mkdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { hasMissed, notingDeploy, parseNote, readHistory } from '../../../src/cli/deploy/folder-history.ts'
+import { definitionsOf } from '../../../src/cli/deploy/host-script.ts'
 import type { Hosts } from '../../../src/cli/deploy/hosts.ts'
 import type { DeployNote } from '../../../src/cli/deploy/model.ts'
 import { readWanted } from '../../../src/cli/deploy/wanted.ts'
@@ -17,16 +18,20 @@ async function deploy(directory: string): Promise<DeployNote> {
     text = note
   }
   const run = { directory, wanted: { ...readWanted(directory), skipped: [] }, states: [bare('a')], hasChanges: true }
-  await notingDeploy({ call } as unknown as Hosts, run, async () => undefined)
+  await notingDeploy({ call, say() {} } as unknown as Hosts, run, async () => undefined)
   return parseNote(text)!
+}
+
+function gitIn(cwd: string) {
+  const settings = ['user.name=a', 'user.email=a@localhost', 'commit.gpgsign=false'].flatMap((each) => ['-c', each])
+  return async (...args: string[]) =>
+    expect(await runProgram('git', [...settings, ...args], { cwd })).toMatchObject({ exitCode: 0 })
 }
 
 test('a fresh checkout is current only if Git shows that it descends from the deployed folder', async () => {
   await using folder = await temporaryFolder()
   const origin = join(folder.path, 'origin')
-  const settings = ['user.name=a', 'user.email=a@localhost', 'commit.gpgsign=false'].flatMap((each) => ['-c', each])
-  const git = async (...args: string[]) =>
-    expect(await runProgram('git', [...settings, ...args], { cwd: origin })).toMatchObject({ exitCode: 0 })
+  const git = gitIn(origin)
   const edit = (directory: string) => appendFile(join(directory, 'cluster.properties'), 'log.retention.hours=24\n')
   const commitAndClone = async (name: string, depth: number) => {
     await edit(join(origin, 'prod'))
@@ -55,4 +60,84 @@ test('a fresh checkout is current only if Git shows that it descends from the de
   const ignored = join(later, '../ignored')
   await rookeryInProcess('init', 'a', '--dir', ignored)
   expect((await deploy(ignored)).revision).toBeUndefined()
+})
+
+test.each(['before', 'after'])(
+  'an earlier commit in the same directory is an older copy, if the change was committed %s its deploy',
+  async (order) => {
+    await using folder = await temporaryFolder()
+    const directory = join(folder.path, 'prod')
+    await rookeryInProcess('init', 'a', '--dir', directory)
+    const git = gitIn(directory)
+    const edit = (line: string) => appendFile(join(directory, 'cluster.properties'), `${line}\n`)
+    const commit = async (message: string) => {
+      await git('add', '--force', 'cluster.properties')
+      await git('commit', '--allow-empty', '-m', message)
+    }
+    await git('init', '--initial-branch=main')
+    await commit('first')
+    await edit('log.retention.hours=1440')
+    if (order === 'before') await commit('keep 60 days')
+    const note = await deploy(directory)
+    const isOlder = () => hasMissed(readHistory(directory), note)
+    expect(isOlder()).toBe(false)
+    if (order === 'after') await commit('keep 60 days')
+    expect(isOlder()).toBe(false)
+
+    await git('checkout', 'HEAD~1')
+    expect(isOlder()).toBe(true)
+    await git('checkout', '-b', 'other')
+    await commit('something else')
+    expect(isOlder()).toBe(true)
+
+    await git('merge', '--squash', 'main')
+    await edit('log.retention.hours=720')
+    await commit('squashed, with a further change')
+    expect(isOlder()).toBe(false)
+    await git('checkout', 'main')
+    await git('revert', '--no-edit', 'HEAD')
+    expect(isOlder()).toBe(false)
+  },
+)
+
+test('a folder that a group shares stays open to that group after a deploy and a renewal', async () => {
+  await using folder = await temporaryFolder()
+  const directory = join(folder.path, 'prod')
+  await rookeryInProcess('init', 'a', '--dir', directory)
+  const modeOf = async (name: string) => (await stat(join(directory, name))).mode & 0o777
+  await deploy(directory)
+  expect(await modeOf('operator/deploys.txt')).toBe(0o600)
+
+  await chmod(join(directory, 'operator/cluster.json'), 0o660)
+  await chmod(join(directory, 'a/node.pem'), 0o644)
+  await deploy(directory)
+  expect(await rookeryInProcess('init', '--renew', '--dir', directory)).toMatchObject({ code: 0 })
+  expect(await modeOf('operator/deploys.txt')).toBe(0o660)
+  expect(await modeOf('operator/cluster.json')).toBe(0o660)
+  expect(await modeOf('a/node.pem')).toBe(0o640)
+})
+
+test('a deploys.txt that cannot be read counts as missing, with a warning', async () => {
+  await using folder = await temporaryFolder()
+  const directory = join(folder.path, 'prod')
+  await rookeryInProcess('init', 'a', '--dir', directory)
+  // Root can read a file of any mode, but not a directory.
+  await mkdir(join(directory, 'operator/deploys.txt'))
+
+  const { history, warnings } = readWanted(directory)
+  expect(history?.deployIds).toEqual([])
+  expect(warnings).toContainEqual(expect.stringContaining('operator/deploys.txt counts as missing'))
+  const note = await deploy(directory)
+  expect(note.isInFolder).toBe(false)
+  expect(hasMissed(readHistory(directory), note)).toBe(false)
+})
+
+test("the variables of a node's unit are read as text, whether or not systemd has quoted them", async () => {
+  const shown = String.raw`A=pa$s;(x) "B=two \"words\" \$HOME \\" C=* D=`
+  const script = `${definitionsOf('token', { shown })}
+property() { [ "$1" != Environment ] || printf '%s\\n' "$shown"; }
+use_environment
+printf '%s|' "$A" "$B" "$C" "$D"`
+  const { stdout } = await runProgram('sh', ['-c', script])
+  expect(stdout.trim()).toBe(String.raw`pa$s;(x)|two "words" $HOME \|*||`)
 })
