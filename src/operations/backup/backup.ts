@@ -1,6 +1,7 @@
 import { counted, RookeryError, zeroUuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, UnconfirmedViewError } from '../../client/index.ts'
+import { offsetsTopic } from '../../config/index.ts'
 import { type ObjectStore, ObjectStoreError, pause } from '../../platform/index.ts'
 import type { Follower } from '../copy/index.ts'
 import {
@@ -15,6 +16,7 @@ import {
 } from '../copy/index.ts'
 import { Archive, isoTime, type View } from './archive.ts'
 import { readClusterParts, unreadParts } from './cluster-parts.ts'
+import { mayLackRecordsText } from './cuts.ts'
 import { expire } from './expire.ts'
 import {
   encodeFormatMarker,
@@ -196,7 +198,10 @@ export class Backup {
     const isAccepted = acceptsLoss === true && this.#last === undefined
     if (base !== undefined && !isAccepted) await checkSameCluster(source, base, listed, topics)
     // Before the ends, so that no offset lies beyond them.
-    const parts = await readClusterParts(source, new Set(topics.map(({ name }) => name)), base, timeMs)
+    const unreadGroups = new Map<string, string>()
+    const parts = await readClusterParts(source, new Set(topics.map(({ name }) => name)), base, timeMs, (reason) =>
+      unreadGroups.set(offsetsTopic, reason),
+    )
     for (const text of parts.leftOut) this.#notices.once(text)
     const { saved, failed, inventory } = await this.#records.copy(topics, base, timeMs)
 
@@ -208,6 +213,7 @@ export class Backup {
     const hidden = unseen.filter((topic) => copySelectorOf(patterns)(topic.name) && !absent.includes(topic))
     const failedTopics = [
       ...[...failed, ...denied].filter(([name]) => !deleted.some((topic) => topic.name === name)),
+      ...unreadGroups,
       ...hidden.map(
         ({ name }) => [name, 'This user cannot see it any more, and it was not seen to be deleted'] as const,
       ),
@@ -273,7 +279,7 @@ export class Backup {
       witnessIds: base?.witnessIds ?? identity.witnessIds,
       finishedMs: this.#options.source.platform.clock.now(),
       topics: saved.map((topic) => ({ ...topic, settings: stored.get(topic.name)?.settings ?? topic.settings })),
-      leftOut: [`This snapshot may lack records, and has no new offsets or settings. ${reason}`],
+      leftOut: [`${mayLackRecordsText}, and has no new offsets or settings. ${reason}`],
     }
     await this.#write(mergeSnapshots(base === undefined ? [own] : [base, own]), inventory)
     return `Its records of ${counted(saved.length, 'topic')} are saved`

@@ -1,4 +1,5 @@
 /** Reads the parts of a snapshot that have no slices. */
+import { someOf } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, listQuotas, listUsers } from '../../client/index.ts'
 import {
@@ -25,24 +26,37 @@ export const unreadParts: Parts = {
   leftOut: [],
 }
 
-/** The groups of `topics`, and the settings of the cluster. That which the user may no longer read stays as in `base`. */
+/**
+ * The groups of `topics`, and the settings of the cluster. That which the user may no longer read stays as in `base`. So do the
+ * groups without a coordinator, because a damaged cluster needs a backup of all the rest most. `onUnreadGroups` gets a sentence then.
+ */
 export async function readClusterParts(
   source: Cluster,
   topics: ReadonlySet<string>,
   base: Snapshot | undefined,
   timeMs: number,
+  onUnreadGroups: (reason: string) => void,
 ): Promise<Parts> {
   const leftOut = new Set<string>()
   const denied = new Set<string>()
+  const leaderless = new Set<string>()
   // A listing misses a group whose coordinator is moving, and one that the user may not see.
   const known = (groups: readonly { readonly groupId: string }[] = []) => ({
     knownIds: groups.map(({ groupId }) => groupId),
     onDenied: (groupId: string) => void denied.add(groupId),
+    onLeaderless: (partition: string) => void leaderless.add(partition),
     onLeftOut: (text: string) => void leftOut.add(text),
   })
   const groups = await readGroups(source, topics, false, known(base?.groups))
   const shareGroups = await readShareGroups(source, topics, known(base?.shareGroups))
-  const isDenied = ({ groupId }: { readonly groupId: string }) => denied.has(groupId)
+  const readIds = new Set([...groups, ...shareGroups].map(({ groupId }) => groupId))
+  const isUnread = ({ groupId }: { readonly groupId: string }) =>
+    denied.has(groupId) || (leaderless.size > 0 && !readIds.has(groupId))
+  if (leaderless.size > 0) {
+    const reason = `The groups in these partitions have old offsets, or none, because there is no leader: ${someOf([...leaderless])}`
+    leftOut.add(reason)
+    onUnreadGroups(reason)
+  }
   if (denied.size > 0)
     leftOut.add(`This user may no longer describe these groups, so their offsets are old: ${[...denied].join(', ')}`)
   const allowed = async <T>(kind: Parameters<typeof unreadableText>[0], read: () => Promise<readonly T[]>) => {
@@ -64,10 +78,10 @@ export async function readClusterParts(
   }
   return {
     ...parts,
-    groups: [...groups.map(({ groupId, commits }) => ({ groupId, commits })), ...(base?.groups.filter(isDenied) ?? [])],
+    groups: [...groups.map(({ groupId, commits }) => ({ groupId, commits })), ...(base?.groups.filter(isUnread) ?? [])],
     shareGroups: [
       ...shareGroups.map(({ groupId, positions }) => ({ groupId, positions })),
-      ...(base?.shareGroups.filter(isDenied) ?? []),
+      ...(base?.shareGroups.filter(isUnread) ?? []),
     ],
     readTimes: Object.fromEntries(clusterParts.map((part) => [part, timeMs])),
     leftOut: [...leftOut],

@@ -6,7 +6,7 @@ import { BatchView } from '../../protocol/index.ts'
 import type { TargetLog } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes, PartitionWriter } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
-import { isSurelyBefore, prefixUntil } from './slice-prefix.ts'
+import { endsEarly, isSurelyBefore, prefixUntil } from './slice-prefix.ts'
 import { bytesOf, concurrencyFor, type StoredPartition } from './stored-backup.ts'
 
 export interface RestoredPartition extends TopicPartition {
@@ -20,7 +20,8 @@ interface FillOptions {
   readonly archive: Archive
   readonly target: Cluster
   readonly log: TargetLog
-  readonly untilMs: number | undefined
+  /** A partition's cut has left out records that may be from before the cut's time. */
+  readonly onEarlyEnd: (partition: TopicPartition) => void
 }
 
 export async function fill(
@@ -39,17 +40,16 @@ export async function fill(
   }
   await forEachBounded(stored, concurrencyFor(slices), async (partition) => {
     const writer = new PartitionWriter(options.target, options.log, partition, ends.get(partitionName(partition))!)
-    restored.set(partition, await fillPartition(options.archive, partition, writer, options.untilMs, onSlice))
+    restored.set(partition, await fillPartition(options, partition, writer, onSlice))
   })
   return stored.map((partition) => restored.get(partition)!)
 }
 
-/** Stops before the first batch with a record after `untilMs`, so that the result is a prefix. */
+/** Stops at the partition's cut, so that the result is a prefix. */
 async function fillPartition(
-  archive: Archive,
-  { topic, partition, startOffset, slices }: StoredPartition,
+  { archive, onEarlyEnd }: FillOptions,
+  { topic, partition, startOffset, slices, cut }: StoredPartition,
   writer: PartitionWriter,
-  untilMs = Number.POSITIVE_INFINITY,
   onSlice: (sizeBytes: number) => void,
 ): Promise<RestoredPartition> {
   let [endOffset, lastTimeMs] = [startOffset, -1]
@@ -61,7 +61,7 @@ async function fillPartition(
   }
   for (const slice of slices) {
     onSlice(slice.sizeBytes)
-    if (isSurelyBefore(slice, untilMs)) {
+    if (isSurelyBefore(slice, cut)) {
       if (slice.endOffset > writer.endOffset) {
         await run.add(await archive.readSlice(slice).catch(flushAndThrow), slice.endOffset)
       }
@@ -71,9 +71,10 @@ async function fillPartition(
     }
     await run.flush()
     const batches = await archive.readSlice(slice)
-    const prefix = await prefixUntil(slice, batches, untilMs)
+    const prefix = await prefixUntil(slice, batches, cut)
     endOffset = Math.max(endOffset, prefix.endOffset)
     lastTimeMs = Math.max(lastTimeMs, prefix.lastTimeMs)
+    if (endsEarly(slice, batches, prefix, cut)) onEarlyEnd({ topic, partition })
     await writer.append(batches.subarray(0, prefix.sizeBytes), endOffset)
     if (!prefix.isWhole) break
   }
@@ -123,16 +124,15 @@ class SliceRun {
 /** The offset at which `fill` would end the partition. */
 export async function filledEndOffset(
   archive: Archive,
-  { startOffset, slices }: StoredPartition,
-  untilMs = Number.POSITIVE_INFINITY,
+  { startOffset, slices, cut }: StoredPartition,
 ): Promise<Offset> {
   let endOffset = startOffset
   for (const slice of slices) {
-    if (!isSurelyBefore(slice, untilMs)) {
-      const prefix = await prefixUntil(slice, await archive.readSlice(slice), untilMs)
-      if (!prefix.isWhole) return Math.max(endOffset, prefix.endOffset)
-    }
-    endOffset = slice.endOffset
+    if (!isSurelyBefore(slice, cut)) {
+      const prefix = await prefixUntil(slice, await archive.readSlice(slice), cut)
+      endOffset = Math.max(endOffset, prefix.endOffset)
+      if (!prefix.isWhole) break
+    } else endOffset = slice.endOffset
   }
   return endOffset
 }

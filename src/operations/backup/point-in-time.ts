@@ -7,7 +7,9 @@ import { forEachBounded, type Offset, partitionName, someOf, type TopicPartition
 import { BatchView } from '../../protocol/index.ts'
 import { policiesOf, wholeBatchesOf } from '../copy/index.ts'
 import { type Archive, isoTime, unlessDamaged } from './archive.ts'
+import { type CutOf, cutsAt } from './cuts.ts'
 import {
+  type Cut,
   coverOf,
   DamagedObjectError,
   type Inventory,
@@ -36,14 +38,15 @@ const maxConcurrentTopics = 4
 export async function snapshotUntil(
   base: Snapshot,
   options: PlanOptions,
-): Promise<{ readonly snapshot: Snapshot; readonly doubts: readonly string[] }> {
+): Promise<{ readonly snapshot: Snapshot; readonly doubts: readonly string[]; readonly cutOf: CutOf }> {
   const { untilMs, isSelected } = options
   const later = base.timeMs > untilMs ? [] : await nextSnapshots(options)
   const next = new Map<string, SnapshotTopic>()
   for (const topic of later.flatMap(({ topics }) => topics)) {
     if (topic.timeMs > untilMs && isSelected(topic.name) && !next.has(topic.name)) next.set(topic.name, topic)
   }
-  const planner = new TopicPlanner(options, base)
+  const cutOf = await cutsAt(options, base, later)
+  const planner = new TopicPlanner(options, base, cutOf)
   const topics = new Map(base.topics.map((topic) => [topic.name, topic]))
   const names = [...new Set([...topics.keys(), ...next.keys()])].filter(isSelected)
   const targetOf = (topic: SnapshotTopic | undefined) => topic?.settings['schedule.target']
@@ -77,7 +80,7 @@ export async function snapshotUntil(
     topics: [...topics.values()].sort((left, right) => (left.name < right.name ? -1 : 1)),
     unsavedTopics: base.unsavedTopics.filter((name) => !topics.has(name)),
   }
-  return { snapshot, doubts: planner.sentences() }
+  return { snapshot, doubts: planner.sentences(), cutOf }
 }
 
 /** Each selection's first readable snapshot after the time, the oldest first. */
@@ -99,11 +102,13 @@ class TopicPlanner {
   readonly doubts: string[] = []
   readonly #options: PlanOptions
   readonly #base: Snapshot
+  readonly #cutOf: CutOf
   /** Topics whose first records were deleted at an unknown time. Retention does that to most, so they share a sentence. */
   readonly #trimmed = new Set<string>()
 
-  constructor(options: PlanOptions, base: Snapshot) {
+  constructor(options: PlanOptions, base: Snapshot, cutOf: CutOf) {
     this.#options = options
+    this.#cutOf = cutOf
     this.#base = base
   }
 
@@ -216,7 +221,7 @@ class TopicPlanner {
     for (const slice of this.#slicesOf(topic, partition).filter(({ endOffset }) => endOffset > fromOffset)) {
       const batches = await unlessDamaged(this.#options.archive.readSlice(slice))
       if (batches instanceof DamagedObjectError) return false
-      const { nextOffset: cutOffset, isWhole } = await prefixUntil(slice, batches, this.#options.untilMs)
+      const { nextOffset: cutOffset, isWhole } = await prefixUntil(slice, batches, this.#cutIn(topic, partition))
       const { firstHole, endOffset } = wholeBatchesOf(withoutBatchesBelow(batches, nextOffset), nextOffset)
       if (Math.min(firstHole, endOffset) < cutOffset) return true
       if (!isWhole) break
@@ -235,14 +240,15 @@ class TopicPlanner {
 
   /** A damaged slice ends it. The restore reports that slice if it needs it. */
   async #reachOf(topic: SnapshotTopic, partition: number): Promise<Reach> {
-    const { archive, untilMs } = this.#options
+    const { archive } = this.#options
+    const cut = this.#cutIn(topic, partition)
     let [endOffset, lastTimeMs] = [topic.partitions[partition]!.startOffset, -1]
     for (const slice of this.#slicesOf(topic, partition)) {
       let prefix = { endOffset: slice.endOffset, lastTimeMs: slice.maxTimestamp, isWhole: true }
-      if (!isSurelyBefore(slice, untilMs)) {
+      if (!isSurelyBefore(slice, cut)) {
         const batches = await unlessDamaged(archive.readSlice(slice))
         if (batches instanceof DamagedObjectError) break
-        prefix = await prefixUntil(slice, batches, untilMs)
+        prefix = await prefixUntil(slice, batches, cut)
       }
       ;[endOffset, lastTimeMs] = [Math.max(endOffset, prefix.endOffset), Math.max(lastTimeMs, prefix.lastTimeMs)]
       if (!prefix.isWhole) return { endOffset, lastTimeMs, goesOn: true }
@@ -250,10 +256,15 @@ class TopicPlanner {
     return { endOffset, lastTimeMs, goesOn: false }
   }
 
-  #slicesOf({ topicId, partitions }: SnapshotTopic, partition: number) {
+  #cutIn({ topicId, partitions }: SnapshotTopic, partition: number): Cut {
+    return this.#cutOf({ topicId, partition, generation: partitions[partition]!.generation })
+  }
+
+  #slicesOf(topic: SnapshotTopic, partition: number) {
+    const { topicId, partitions } = topic
     const range = partitions[partition]!
     const own = this.#options.inventory.of(topicId, partition).filter((each) => each.generation === range.generation)
-    return coverOf(own, range, this.#options.untilMs).slices
+    return coverOf(own, range, this.#cutIn(topic, partition)).slices
   }
 }
 

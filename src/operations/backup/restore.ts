@@ -1,4 +1,4 @@
-import { partitionName, suggested, type TopicPartition, UsageError } from '../../base/index.ts'
+import { partitionName, someOf, suggested, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
 import { isTieredTopic } from '../../config/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
@@ -110,8 +110,9 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
     return { writer: sourceOf(topic), ...policiesOf(settingsOf(topic)) }
   })
   const closing = new Set(copies.filter((each) => mirrorSettingsOf(each)!.state === 'closing').map(({ name }) => name))
+  const endingEarly: TopicPartition[] = []
   const partitions = await fill(
-    { archive: backup.archive, target, log, untilMs: options.untilMs },
+    { archive: backup.archive, target, log, onEarlyEnd: (each) => void endingEarly.push(each) },
     stored.filter(({ topic }) => !closing.has(topic)),
     (done, total) => onProgress?.('restored', done, total),
   )
@@ -121,6 +122,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   const leftOut = [
     ...backup.damagedSnapshots.map((reason) => `${reason}. An earlier snapshot was used`),
     ...backup.doubts,
+    ...clockRemarks(options, backup, partitions, endingEarly),
     ...(isWhole ? [] : unselectedPartsOf(backup)),
     ...stored.flatMap(lostOffsetsOf),
     ...leftOutOf(isWhole ? snapshot : { ...snapshot, topics, unsavedTopics: [] }),
@@ -181,8 +183,8 @@ async function checkSelection({ topics: patterns, onNotice }: RestoreOptions, ba
 
 /** Slices that an interrupted restore has written are not read again. */
 async function planSlices(
-  { target, verifies, skipsDamaged, untilMs, onProgress }: RestoreOptions,
-  { archive, inventory, damagedSnapshots }: StoredBackup,
+  { target, verifies, skipsDamaged, onProgress }: RestoreOptions,
+  { archive, inventory, damagedSnapshots, cutOf }: StoredBackup,
   topics: readonly SnapshotTopic[],
   existing: ReadonlyMap<string, DescribedTopic>,
 ): Promise<StoredPartition[]> {
@@ -192,12 +194,40 @@ async function planSlices(
   const report = (doneBytes: number, totalBytes: number) => onProgress?.('verified', doneBytes, totalBytes)
   const stored =
     verifies || skipsDamaged === true
-      ? await planner.verify(inventory, rangesOf(topics), { untilMs, doneOffsetOf, onProgress: report })
-      : planner.plan(inventory, rangesOf(topics), untilMs)
+      ? await planner.verify(inventory, rangesOf(topics), { cutOf, doneOffsetOf, onProgress: report })
+      : planner.plan(inventory, rangesOf(topics), cutOf)
   const problems = [...damagedSnapshots, ...planner.problemsOf(inventory, stored)]
   if (problems.length === 0 || skipsDamaged === true) return stored
   const more = problems.length > 1 ? `. \`rookery backup verify\` lists ${problems.length - 1} more` : ''
   throw new ArchiveError(`${problems[0]}${more}. Nothing was changed. --skip-damaged restores all the rest`)
+}
+
+/** Names the partitions in which the records' timestamps disagree with the order in which the records were written. */
+function clockRemarks(
+  { untilMs = Number.POSITIVE_INFINITY }: RestoreOptions,
+  { snapshot, inventory }: StoredBackup,
+  restored: readonly RestoredPartition[],
+  endingEarly: readonly TopicPartition[],
+): string[] {
+  const namesOf = (partitions: readonly TopicPartition[]) =>
+    someOf(partitions.map((each) => partitionName(each)).sort())
+  const remarks: string[] = []
+  const withLater = restored.filter(({ lastTimeMs }) => (lastTimeMs ?? -1) > untilMs)
+  if (withLater.length > 0) {
+    const cause =
+      snapshot.timeMs === untilMs
+        ? `A producer's clock was ahead, or they were written during the backup. To leave out what was written during the backup, use --until ${isoTime(untilMs + 1)}`
+        : "They were in the backup by that time, so a producer's clock was ahead"
+    remarks.push(`Records with a timestamp after --until are restored in ${namesOf(withLater)}. ${cause}`)
+  }
+  if (endingEarly.length > 0) {
+    const next = inventory.snapshots.find(({ timeMs }) => timeMs > untilMs)
+    const way = `A restore ${next === undefined ? 'without --until' : `with --until ${isoTime(next.timeMs)}`} has them`
+    remarks.push(
+      `Records from before --until may be missing in ${namesOf(endingEarly)}, because they follow a record with a later timestamp. ${way}`,
+    )
+  }
+  return remarks
 }
 
 const settingsOf = ({ settings }: SnapshotTopic) => new Map(Object.entries(settings))
@@ -252,18 +282,18 @@ async function needsRestore(
 /** Throws if this restore would end `topic` elsewhere than the earlier one did. Producers may have written to it since. */
 async function checkRestoredAlike(
   { untilMs, skipsDamaged, onNotice }: RestoreOptions,
-  { archive, inventory }: StoredBackup,
+  { archive, inventory, cutOf }: StoredBackup,
   topic: SnapshotTopic,
   existing: DescribedTopic,
 ): Promise<void> {
   const doneOffsetOf = ({ partition }: TopicPartition) => mirrorSettingsOf(existing)!.promotedOffsets[partition] ?? 0
   const planner = new SlicePlanner(archive)
   const stored = skipsDamaged
-    ? await planner.verify(inventory, rangesOf([topic]), { untilMs, doneOffsetOf })
-    : planner.plan(inventory, rangesOf([topic]), untilMs)
+    ? await planner.verify(inventory, rangesOf([topic]), { cutOf, doneOffsetOf })
+    : planner.plan(inventory, rangesOf([topic]), cutOf)
   const remedy = 'Restore into another cluster, or delete the topic here, with all that was written to it since'
   for (const each of stored) {
-    const [doneOffset, endOffset] = [doneOffsetOf(each), await filledEndOffset(archive, each, untilMs)]
+    const [doneOffset, endOffset] = [doneOffsetOf(each), await filledEndOffset(archive, each)]
     // A promoted mirror of the same topic may have more than the backup.
     if (endOffset === doneOffset || (endOffset < doneOffset && untilMs === undefined)) continue
     const ends = `${partitionName(each)} up to offset ${doneOffset}, and this restore would end at ${endOffset}`

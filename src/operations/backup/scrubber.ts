@@ -1,5 +1,5 @@
 import { type Archive, unlessDamaged } from './archive.ts'
-import { DamagedObjectError, type Inventory, type Slice, type Snapshot } from './format/index.ts'
+import { DamagedObjectError, type Inventory, noCut, type Slice, type Snapshot } from './format/index.ts'
 import { gapText, rangesOf, SlicePlanner } from './stored-backup.ts'
 import { lostSnapshotsOf } from './verify.ts'
 
@@ -94,7 +94,7 @@ export class Scrubber {
 
   #problemsOf(snapshot: Snapshot, inventory: Inventory, keptFromMs: number): string[] {
     const incomplete = rangesOf(snapshot.topics).flatMap((range) => {
-      const [gap] = this.#planner.plan(inventory, [range])[0]!.gaps
+      const [gap] = this.#planner.plan(inventory, [range], () => noCut)[0]!.gaps
       return gap === undefined ? [] : gapText(snapshot.clusterId, range, gap)
     })
     const keys = new Set(inventory.snapshots.map(({ key }) => key))

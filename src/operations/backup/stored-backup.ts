@@ -4,12 +4,15 @@ import { forEachBounded, type Offset, partitionName, type TopicPartition, UsageE
 import type { ObjectStore, Timers } from '../../platform/index.ts'
 import { selectorOf } from '../copy/index.ts'
 import { Archive, isoTime, noBackupError, unlessDamaged } from './archive.ts'
+import type { CutOf } from './cuts.ts'
 import {
   ArchiveError,
+  type Cut,
   coverOf,
   DamagedObjectError,
   type Gap,
   type Inventory,
+  noCut,
   type PartitionRange,
   type Slice,
   SliceSet,
@@ -39,6 +42,8 @@ export interface StoredBackup {
   readonly damagedSnapshots: readonly string[]
   /** Sentences that name what the backup does not know of the time `untilMs`. */
   readonly doubts: readonly string[]
+  /** Where a restore to `untilMs` ends a partition. */
+  readonly cutOf: CutOf
 }
 
 /** The offsets of one generation of a partition that a restore needs. */
@@ -49,6 +54,7 @@ export interface NeededRange extends TopicPartition, PartitionRange {
 export interface StoredPartition extends NeededRange {
   readonly slices: readonly Slice[]
   readonly gaps: readonly Gap[]
+  readonly cut: Cut
 }
 
 /** Throws `ArchiveError`, and `UsageError` if the cluster is ambiguous. */
@@ -72,7 +78,7 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
   const isSelected = (name: string) => selection.topics.length === 0 || matches(name)
   const planned = Number.isFinite(untilMs)
     ? await snapshotUntil(snapshot, { archive, inventory, untilMs, isSelected })
-    : { snapshot, doubts: [] }
+    : { snapshot, doubts: [], cutOf: () => noCut }
   const topics = planned.snapshot.topics.filter(({ name }) => isSelected(name))
   return { archive, inventory, ...planned, topics, damagedSnapshots }
 }
@@ -129,12 +135,13 @@ export class SlicePlanner {
     this.#archive = archive
   }
 
-  plan(inventory: Inventory, ranges: readonly NeededRange[], untilMs?: number): StoredPartition[] {
+  plan(inventory: Inventory, ranges: readonly NeededRange[], cutOf: CutOf): StoredPartition[] {
     return ranges.map((range) => {
       const own = inventory.of(range.topicId, range.partition).filter((each) => each.generation === range.generation)
       const endOffset = own.reduce((end, slice) => Math.max(end, slice.endOffset), range.endOffset)
       const usable = this.damaged.size === 0 ? own : own.filter(({ key }) => !this.damaged.has(key))
-      return { ...range, ...coverOf(usable, { ...range, endOffset }, untilMs) }
+      const cut = cutOf(range)
+      return { ...range, cut, ...coverOf(usable, { ...range, endOffset }, cut) }
     })
   }
 
@@ -143,14 +150,14 @@ export class SlicePlanner {
     inventory: Inventory,
     ranges: readonly NeededRange[],
     options: {
-      readonly untilMs?: number | undefined
+      readonly cutOf: CutOf
       readonly doneOffsetOf?: (place: TopicPartition) => Offset
       readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined
     },
   ): Promise<StoredPartition[]> {
     let doneBytes = 0
     for (;;) {
-      const planned = this.plan(inventory, ranges, options.untilMs)
+      const planned = this.plan(inventory, ranges, options.cutOf)
       const unread = planned.flatMap((each) =>
         each.slices.filter(
           (slice) => !this.#intact.has(slice) && slice.endOffset > (options.doneOffsetOf?.(each) ?? 0),

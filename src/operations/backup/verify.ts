@@ -58,15 +58,15 @@ async function verifyListed(
   planner: SlicePlanner,
   onProgress: ((doneBytes: number, totalBytes: number) => void) | undefined,
 ): Promise<Verification> {
-  const { inventory, snapshot, topics } = backup
+  const { inventory, snapshot, topics, cutOf } = backup
   const history = untilMs === undefined ? await readHistory(backup, patterns) : undefined
   const ranges = history?.ranges ?? rangesOf(topics)
   const unknown = patterns.find((pattern) => !ranges.some(({ topic }) => selectorOf([pattern])(topic)))
   if (unknown !== undefined) throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}`)
-  const planned = await planner.verify(inventory, ranges, { untilMs, onProgress })
+  const planned = await planner.verify(inventory, ranges, { cutOf, onProgress })
   const newest = [
     ...backup.damagedSnapshots,
-    ...planner.problemsOf(inventory, await planner.verify(inventory, rangesOf(topics), { untilMs })),
+    ...planner.problemsOf(inventory, await planner.verify(inventory, rangesOf(topics), { cutOf })),
   ]
   const leftOut = [...leftOutOf(snapshot), ...backup.doubts]
   const earlier = snapshot.topics.length === 0 ? await lastSnapshotWith(backup, () => true) : undefined

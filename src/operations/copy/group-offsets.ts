@@ -29,39 +29,55 @@ export interface GroupReading {
   readonly onDenied?: (groupId: string) => void
   /** Gets a sentence for each other thing that cannot be read. */
   readonly onLeftOut?: (text: string) => void
+  /**
+   * Gets each partition of `__consumer_offsets` that has no leader. The groups of the other partitions are read, and those of
+   * `knownIds` only if they are listed. Without this callback, such a partition fails the whole reading.
+   */
+  readonly onLeaderless?: ((partition: string) => void) | undefined
 }
 
 const maxConcurrentGroups = 16
 export const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
 
 /** A listing that misses no group, also while coordinators move. */
-export function listAllGroups(cluster: Cluster): ReturnType<typeof listGroups> {
+export function listAllGroups(
+  cluster: Cluster,
+  onLeaderless?: GroupReading['onLeaderless'],
+): ReturnType<typeof listGroups> {
   return listAtCoordinators(
     cluster,
     offsetsTopic,
     () => listGroups(cluster),
     ({ groupId }) => groupId,
+    onLeaderless,
   )
 }
 
 export async function forEachGroup(
   cluster: Cluster,
   kind: 'consumer' | 'share',
-  { knownIds = [], onDenied }: GroupReading = {},
+  { knownIds = [], onDenied, onLeaderless }: GroupReading = {},
   read: (groupId: string, hasMembers: boolean) => Promise<void>,
 ): Promise<void> {
-  const listed = new Map((await listAllGroups(cluster)).map((group) => [group.groupId, group]))
-  await forEachBounded(new Set([...listed.keys(), ...knownIds]), maxConcurrentGroups, async (groupId) => {
-    const group = listed.get(groupId)
-    if (group !== undefined && (group.protocolType === 'share') !== (kind === 'share')) return
-    try {
-      await read(groupId, group !== undefined && isActive(group.state))
-    } catch (error) {
-      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
-      if (onDenied === undefined || !isPermissionFault(error)) throw error
-      onDenied(groupId)
-    }
-  })
+  const leaderless = new Set<string>()
+  const listing = await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.add(partition)))
+  for (const partition of leaderless) onLeaderless?.(partition)
+  const listed = new Map(listing.map((group) => [group.groupId, group]))
+  await forEachBounded(
+    new Set([...listed.keys(), ...(leaderless.size > 0 ? [] : knownIds)]),
+    maxConcurrentGroups,
+    async (groupId) => {
+      const group = listed.get(groupId)
+      if (group !== undefined && (group.protocolType === 'share') !== (kind === 'share')) return
+      try {
+        await read(groupId, group !== undefined && isActive(group.state))
+      } catch (error) {
+        if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
+        if (onDenied === undefined || !isPermissionFault(error)) throw error
+        onDenied(groupId)
+      }
+    },
+  )
 }
 
 /** The consumer groups that have committed an offset in one of the topics. `requireStable` waits for open transactions. */

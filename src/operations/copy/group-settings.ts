@@ -19,13 +19,13 @@ const versionWithGroups = 1
 /** The groups that have settings, and the ids of those that this user may not ask. */
 export async function readGroupSettings(
   cluster: Cluster,
-  { knownIds = [], onLeftOut }: Pick<GroupReading, 'knownIds' | 'onLeftOut'>,
+  { knownIds = [], onLeftOut, onLeaderless }: Omit<GroupReading, 'onDenied'>,
 ): Promise<{ readonly groups: readonly GroupSettings[]; readonly denied: ReadonlySet<string> }> {
   const connection = await cluster.retrying(() => cluster.any())
   const canList = connection.serves(apis.ListConfigResources, versionWithGroups)
   const listed = canList ? await readIfAllowed(cluster, () => groupsWithConfigs(cluster)) : null
   // No setting applies to a classic group.
-  const existing = async () => (await listAllGroups(cluster)).filter(({ type }) => type !== 'classic')
+  const existing = async () => (await listAllGroups(cluster, onLeaderless)).filter(({ type }) => type !== 'classic')
   const ids = listed ?? new Set([...(await existing()).map(({ groupId }) => groupId), ...knownIds])
   if (canList && listed === null) {
     onLeftOut?.('Settings of groups that have never run cannot be read: this user lacks DescribeConfigs on the cluster')

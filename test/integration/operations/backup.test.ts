@@ -54,15 +54,54 @@ test('restore --until brings back a deleted topic as it was at that time', async
   const { source, target, backUp, restore } = await setUp({ topics: ['orders', 'other'] })
   await write(source, 'a')
   const { timeMs } = JSON.parse((await backUp('--json')).stdout)
-  await source.produce('orders', { value: 'b', timestamp: timeMs }, inTime)
-  await source.produce('orders', { value: 'mistake', timestamp: timeMs + 1 }, inTime)
+  await source.produce('orders', { value: 'b', timestamp: timeMs + 1 }, inTime)
+  await source.produce('orders', { value: 'mistake', timestamp: timeMs + 2 }, inTime)
   await backUp()
   await deleteTopics(await clientOf(source), ['orders'])
   await backUp()
   expect(await restore('orders')).toMatchObject({ code: 2, stderr: expect.stringContaining('give an earlier --until') })
-  expect(await restore('orders', '--until', new Date(timeMs).toISOString())).toMatchObject({ code: 0 })
+  expect(await restore('orders', '--until', new Date(timeMs + 1).toISOString())).toMatchObject({ code: 0 })
   expect(await contents(target)).toEqual(['0 a', '1 b'])
   await expect(target.records('other')).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC' })
+})
+
+test('restore --until believes the end offsets of snapshots before the clocks of producers', async () => {
+  const { source, path, backUp, files } = await setUp()
+  const aheadMs = Date.now() + 600_000
+  const send = (value: string, timestamp = Date.now()) => source.produce('orders', { value, timestamp }, inTime)
+  const snapshotTimes = async () => {
+    await backUp()
+    const { timeMs, finishedMs } = JSON.parse(await readFile(files('*.json').at(-1)!, 'utf8')).snapshot
+    await until(() => Date.now() > finishedMs + 1, 'the clock has passed the snapshot')
+    return { timeMs, finishedMs }
+  }
+  const restoreTo = async (timeMs: number) => {
+    await using target = await startBroker()
+    const args = ['--from', path, '-b', target.bootstrapServers, '--until', new Date(timeMs).toISOString()]
+    const { code, stdout } = await rookeryInProcess('restore', ...args)
+    expect(code).toBe(0)
+    return [(await target.records('orders', inTime)).map(({ valueText }) => valueText).join(' '), stdout]
+  }
+  const remark = (text: string) => expect.stringContaining(text)
+  await send('a')
+  await send('ahead', aheadMs)
+  await send('b')
+  const first = await snapshotTimes()
+  await send('behind', 1000)
+  await send('mistake')
+  const second = await snapshotTimes()
+  await send('late', 1000)
+  await backUp()
+
+  const withLater = remark('Records with a timestamp after --until are restored in orders-0')
+  expect(await restoreTo(first.timeMs)).toEqual(['a ahead b', withLater])
+  expect(await restoreTo(first.finishedMs + 1)).toEqual(['a ahead b behind', withLater])
+  expect((await restoreTo(second.timeMs - 1))[0]).not.toContain('late')
+  // The first snapshot had not finished by then, so it may have records that were written later.
+  expect(await restoreTo(first.timeMs + 1)).toEqual([
+    'a',
+    remark('Records from before --until may be missing in orders-0'),
+  ])
 })
 
 test('restore --until says so if it takes a later snapshot', async () => {

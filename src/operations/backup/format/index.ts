@@ -21,9 +21,11 @@ export { expiredSlices } from './expiry.ts'
 export { type Inventory, inventoryOf, Listing } from './inventory.ts'
 export { mergeSnapshots } from './merge.ts'
 export {
+  type Cut,
   coverOf,
   formatMarkerKey,
   type Gap,
+  noCut,
   type SnapshotName,
   selectionIdOf,
   slicesFrom,

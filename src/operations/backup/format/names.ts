@@ -67,22 +67,37 @@ export interface Gap {
   readonly endOffset: Offset
 }
 
-/** Like `slicesFrom` for the slices of one generation, but it goes on after holes. It ends at a record after `untilMs`. */
+/**
+ * Where a restore to a time ends a partition: before its first batch with a timestamp after `untilMs`, but within two offsets
+ * that snapshots vouch for. Both are exclusive ends. `cuts.ts` finds them.
+ */
+export interface Cut {
+  readonly untilMs: number
+  readonly minEndOffset: Offset
+  readonly maxEndOffset: Offset
+}
+
+export const noCut: Cut = { untilMs: Infinity, minEndOffset: 0, maxEndOffset: Infinity }
+
+/** Like `slicesFrom` for the slices of one generation, but it goes on after holes. It ends with the slice that has the cut. */
 export function coverOf(
   own: readonly Slice[],
-  { generation, startOffset, endOffset }: PartitionRange,
-  untilMs = Number.POSITIVE_INFINITY,
+  range: PartitionRange,
+  { untilMs, minEndOffset, maxEndOffset }: Cut = noCut,
 ): { slices: Slice[]; gaps: Gap[] } {
+  const { generation, startOffset } = range
+  const endOffset = Math.min(range.endOffset, maxEndOffset)
   const cover = { slices: [] as Slice[], gaps: [] as Gap[] }
   for (let covered = startOffset; ; ) {
     for (const slice of slicesFrom(own, generation, covered)) {
+      if (covered >= maxEndOffset) return cover
       cover.slices.push(slice)
       covered = slice.endOffset
-      if (slice.maxTimestamp > untilMs) return cover
+      if (slice.maxTimestamp > untilMs && slice.firstOffset >= minEndOffset) return cover
     }
     if (covered >= endOffset) return cover
     const next = own.find(({ firstOffset }) => firstOffset > covered)?.firstOffset ?? endOffset
-    cover.gaps.push({ firstOffset: covered, endOffset: next })
+    cover.gaps.push({ firstOffset: covered, endOffset: Math.min(next, maxEndOffset) })
     covered = next
   }
 }
