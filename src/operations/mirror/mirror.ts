@@ -185,10 +185,7 @@ export class Mirror {
           topicsProblem === undefined
             ? [
                 await problemOf(() => this.#syncPermissions()),
-                groupsProblem ??
-                  (await problemOf(async () =>
-                    this.copyGroups(await this.readGroups(), isDescribed ? 'settings' : 'offsets'),
-                  )),
+                groupsProblem ?? (await problemOf(() => this.#syncGroups(isDescribed ? 'settings' : 'offsets'))),
               ]
             : [topicsProblem]
         const syncProblem = problems.find((each) => each !== undefined)
@@ -223,9 +220,18 @@ export class Mirror {
   }
 
   /** `isFinal` includes the topics that are being promoted, and waits for offsets in open transactions. */
-  readGroups(isFinal = false): Promise<SourceGroups> {
+  readGroups(isFinal = false, isPartial = false): Promise<SourceGroups> {
     const pairs = this.pairs.filter((pair) => (isFinal ? isFollowing(pair) : pair.relation === 'following'))
-    return this.#groups.read(new Set(pairs.map(({ name }) => name)), isFinal)
+    return this.#groups.read(new Set(pairs.map(({ name }) => name)), isFinal, isPartial)
+  }
+
+  /** A source that has lost a coordinator may soon be lost altogether, so the other groups' offsets are still copied. */
+  async #syncGroups(depth: 'offsets' | 'settings'): Promise<void> {
+    const groups = await this.readGroups(false, true)
+    const [leaderless] = groups.leaderless ?? []
+    await this.copyGroups(groups, leaderless === undefined ? depth : 'offsets')
+    if (leaderless !== undefined)
+      throw new RequestRefusedError(`The groups in ${leaderless}`, ErrorCode.COORDINATOR_NOT_AVAILABLE)
   }
 
   /** `settings` copies the groups' settings too. `final` also writes the offsets that seem unchanged. */

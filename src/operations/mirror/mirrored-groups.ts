@@ -25,6 +25,8 @@ export interface SourceGroups {
   readonly topics: ReadonlySet<string>
   readonly consumers: Awaited<ReturnType<typeof readGroups>>
   readonly shared: Awaited<ReturnType<typeof readShareGroups>>
+  /** Partitions of `__consumer_offsets` that have no leader, so that their groups are missing. */
+  readonly leaderless?: readonly string[]
 }
 
 interface MirroredGroupsOptions {
@@ -51,12 +53,15 @@ export class MirroredGroups {
     this.#shared = new ShareGroupCopier(options.target, this.#onLeftOut)
   }
 
-  /** `requireStable` waits for offsets in open transactions. */
-  async read(topics: ReadonlySet<string>, requireStable: boolean): Promise<SourceGroups> {
+  /** `requireStable` waits for offsets in open transactions. `isPartial` leaves out the groups that have no coordinator. */
+  async read(topics: ReadonlySet<string>, requireStable: boolean, isPartial = false): Promise<SourceGroups> {
     const { source } = this.#options
     if (topics.size === 0) return { topics, consumers: [], shared: [] }
-    const consumers = await readGroups(source, topics, requireStable)
-    return { topics, consumers, shared: await readShareGroups(source, topics, { onLeftOut: this.#onLeftOut }) }
+    const leaderless = new Set<string>()
+    const reading = isPartial ? { onLeaderless: (partition: string) => void leaderless.add(partition) } : {}
+    const consumers = await readGroups(source, topics, requireStable, reading)
+    const shared = await readShareGroups(source, topics, { ...reading, onLeftOut: this.#onLeftOut })
+    return { topics, consumers, shared, leaderless: [...leaderless] }
   }
 
   /** `isFinal` writes also the offsets that seem unchanged, since another mirror may have written older ones. */
@@ -85,7 +90,8 @@ export class MirroredGroups {
     const changed = [...groups.topics].filter((topic) =>
       ledger.hasOthers({ kind: 'groups', topic }, byTopic.get(topic)),
     )
-    if (changed.length > 0) await this.#removeDeleted(new Set(changed), fence)
+    // A group without a coordinator is not listed either, but it was not deleted.
+    if (changed.length > 0 && !groups.leaderless?.length) await this.#removeDeleted(new Set(changed), fence)
     await ledger.save()
     return result
   }
