@@ -4,6 +4,8 @@ import { BatchView, batchHeaderBytes, checkBatch } from '../../protocol/index.ts
 /** A file or an object with whole batches. */
 export interface Segment {
   readonly baseOffset: Offset
+  /** The first batch may begin below `baseOffset`. In a segment file that would be damage. */
+  readonly mayBeginEarlier?: boolean
   /** No batch reaches beyond it. Exclusive. */
   readonly maxEndOffset: Offset
   /** -1 if the segment is lost. */
@@ -85,6 +87,10 @@ export async function* batchesOf(segment: Segment, position: number): AsyncGener
   let endOffset = segment.baseOffset
   let skipping: Batch | undefined
   for await (const batch of checkedBatchesOf(segment, position)) {
+    // After DeleteRecords has cut into a batch, the first slice is named after the log start, and still has that whole batch.
+    if (batch !== 'damage' && endOffset === segment.baseOffset && skipping === undefined && segment.mayBeginEarlier) {
+      if (batch.endOffset > endOffset) endOffset = Math.min(endOffset, batch.baseOffset)
+    }
     if (skipping !== undefined) {
       const isContradicted =
         batch !== 'damage' && batch.baseOffset >= endOffset && batch.baseOffset < skipping.baseOffset

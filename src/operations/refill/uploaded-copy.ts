@@ -32,6 +32,7 @@ export async function findUploaded(
     if (maxEndOffset <= Math.max(slice.firstOffset, segments.at(-1)?.maxEndOffset ?? 0)) continue
     segments.push({
       baseOffset: slice.firstOffset,
+      mayBeginEarlier: true,
       maxEndOffset,
       sizeBytes: slice.sizeBytes,
       async *chunks() {

@@ -80,6 +80,20 @@ async function writePartition(directory: string, name: string, batches: Buffer[]
   await writeFile(join(directory, name, `${'0'.repeat(20)}.log`), Buffer.concat(batches))
 }
 
+test('a refill takes the uploaded records of a batch into which DeleteRecords has cut', async () => {
+  const store = await newFolder()
+  const topics = [{ name: 'events', configs: tiered }]
+  const directory = await formerDirectory({ topics, tieredStorage: store }, async (broker) => {
+    const records = [...'abcd'].map((value) => ({ value }))
+    await broker.produce('events', records, inTime)
+    await succeeds(broker, 'topics delete-records events --before 2 --execute')
+    await broker.tier('events', inTime)
+  })
+  const target = await started()
+  await succeeds(target, `strays refill events --dir ${directory} --store ${store} --execute`)
+  expect(await contents(target, 'events')).toBe('2c,3d,')
+})
+
 test('a copied log directory gives back records, groups, schemas and uploaded objects', async () => {
   const store = await newFolder()
   const topics = ['orders:2', { name: 'events', configs: { ...tiered, 'local.retention.ms': '1' } }]
