@@ -78,6 +78,7 @@ export class ClientFailover {
       followers,
       heartbeatIntervalMs: values.brokerHeartbeatIntervalMs,
       sessionTimeoutMs: values.brokerSessionTimeoutMs,
+      zookeeperSessionMs: config.zookeeper?.sessionTimeoutMs,
       fetchWaitMs: values.replicaFetchWaitMaxMs,
       onChange: (access) => {
         const fields = {

@@ -14,6 +14,8 @@ interface CutOffOptions {
   readonly heartbeatIntervalMs: number
   /** `broker.session.timeout.ms`. */
   readonly sessionTimeoutMs: number
+  /** `zookeeper.session.timeout.ms`, in ZooKeeper mode. */
+  readonly zookeeperSessionMs?: number | undefined
   /** `replica.fetch.wait.max.ms`. */
   readonly fetchWaitMs: number
   readonly onChange: (access: ClientAccess) => void
@@ -23,6 +25,7 @@ const tickMs = 250
 /** A follower has stopped when its next fetch is this late. */
 const fetchDelayMs = 1000
 const closedMs = 10_000
+const usualZooKeeperTickMs = 2000
 /** A heartbeat takes several turns of the event loop, and each of them may be as late as the worst. */
 const turnsPerHeartbeat = 8
 const latenessMemoryMs = 10_000
@@ -120,11 +123,23 @@ export class CutOff {
 
   #isLeftOut(): boolean {
     if (this.#unconfirmedMs < this.#limitMs) return false
-    const { followers, sessionTimeoutMs } = this.#options
+    const { followers, zookeeperSessionMs } = this.#options
     const silentCount = this.#silentCount
     // If most are still with this broker, the silent one may be a dead controller. Its successor needs time.
+    // With ZooKeeper, the only follower may be that controller too, because two brokers are enough to elect the next one.
     const isInMajority = 2 * silentCount < followers.inSyncCount + 1
-    return silentCount > 0 && (!isInMajority || this.#unconfirmedMs >= this.#limitMs + sessionTimeoutMs)
+    const mayAwaitController = isInMajority || (zookeeperSessionMs !== undefined && silentCount === 1)
+    return silentCount > 0 && (!mayAwaitController || this.#unconfirmedMs >= this.#limitMs + this.#successionMs)
+  }
+
+  /**
+   * The time until a dead controller has a successor. ZooKeeper ends the controller's session at its next tick after the
+   * timeout. No client knows that tick, but ZooKeeper makes a session last at least two of them.
+   */
+  get #successionMs(): number {
+    const { sessionTimeoutMs, zookeeperSessionMs } = this.#options
+    if (zookeeperSessionMs === undefined) return sessionTimeoutMs
+    return Math.max(sessionTimeoutMs, 1.5 * Math.max(zookeeperSessionMs, 2 * usualZooKeeperTickMs))
   }
 
   #isBack(): boolean {

@@ -6,7 +6,7 @@ import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { imageWith, self } from './support.ts'
 
 describe('CutOff', () => {
-  function setUp() {
+  function setUp(zookeeperSessionMs?: number) {
     const time = new ManualTime()
     const world = {
       stoodStillMs: 0,
@@ -33,6 +33,7 @@ describe('CutOff', () => {
       followers: world,
       heartbeatIntervalMs: 500,
       sessionTimeoutMs: 3000,
+      zookeeperSessionMs,
       fetchWaitMs: 500,
       onChange: (access) => changes.push(access),
     })
@@ -68,6 +69,16 @@ describe('CutOff', () => {
     expect(changesIn(250)).toEqual(['closed'])
     expect(changesIn(250, { silent: [] })).toEqual(['open'])
   })
+
+  test.for([1, 2])(
+    "outwaits a dead controller's session in ZooKeeper and one more tick, with %i followers",
+    (inSyncCount) => {
+      const { changesIn } = setUp(18_000)
+      expect(changesIn(27_000, { isConfirmed: false, silent: [2], inSyncCount })).toEqual([])
+      expect(changesIn(1500)).toEqual(['closed'])
+      expect(setUp(18_000).changesIn(1500, { isConfirmed: false, silent: [2, 3] })).toEqual(['closed'])
+    },
+  )
 
   test('does not count a pause of a data thread, which holds up heartbeats and followers alike', () => {
     const { changesIn } = setUp()
