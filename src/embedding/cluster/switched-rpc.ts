@@ -32,28 +32,30 @@ export class SwitchedRpc implements RpcNetwork {
   /** True once a call or a stream to another node has brought a message. */
   isAnswered = false
   readonly #options: SwitchedRpcOptions
-  readonly #listeners = new Set<RpcListener>()
+  /** Also those that are still opening, since a kill must close them too. */
+  readonly #listeners = new Set<Promise<RpcListener>>()
   readonly #channels = new Set<RpcChannel>()
 
   constructor(options: SwitchedRpcOptions) {
     this.#options = options
   }
 
-  async listen({ host }: RpcListenOptions, service: RpcService): Promise<RpcListener> {
+  listen({ host }: RpcListenOptions, service: RpcService): Promise<RpcListener> {
     const { network, ports, turnstile } = this.#options
-    const listener = await network.listen({ host: loopback, port: 0 }, haltingService(service, turnstile))
-    ports.set(host, listener.port)
-    const named: RpcListener = {
-      port: listener.port,
-      close: async () => {
-        this.#listeners.delete(named)
+    const named = (listener: RpcListener): RpcListener => {
+      // The node's next run may have opened its own listener meanwhile.
+      if (!turnstile.hasEnded) ports.set(host, listener.port)
+      const close = async (): Promise<void> => {
+        this.#listeners.delete(opened)
         await listener.close()
         // The port may go to another cluster, which must not get this one's calls.
         if (ports.get(host) === listener.port) ports.delete(host)
-      },
+      }
+      return { port: listener.port, close }
     }
-    this.#listeners.add(named)
-    return named
+    const opened = network.listen({ host: loopback, port: 0 }, haltingService(service, turnstile)).then(named)
+    this.#listeners.add(opened)
+    return opened
   }
 
   connect({ host }: RpcTarget): RpcChannel {
@@ -87,7 +89,7 @@ export class SwitchedRpc implements RpcNetwork {
   async end(): Promise<void> {
     for (const channel of this.#channels) channel.close()
     this.#channels.clear()
-    await Promise.all([...this.#listeners].map((listener) => listener.close()))
+    await Promise.all([...this.#listeners].map(async (opened) => (await opened.catch(() => undefined))?.close()))
   }
 
   async #call(

@@ -28,3 +28,17 @@ test.for(['stopped', 'killed'])('nobody calls the port of a %s node, which anoth
   new SwitchedRpc(shared).connect({ host: 'peer', port: 1 }).openStream('Converse', { onMessage() {}, onClose() {} })
   expect(network.connect).not.toHaveBeenCalled()
 })
+
+test('a kill closes a listener that is still opening', async () => {
+  const opening = Promise.withResolvers<{ port: number; close: () => Promise<void> }>()
+  const { timers } = createSimulation({ seed: 1 }).host('a').platform
+  const [turnstile, ports, close] = [new Turnstile(), new Map(), vi.fn(async () => {})]
+  const network = { listen: () => opening.promise, connect: vi.fn() }
+  const rpc = new SwitchedRpc({ network, timers, turnstile, wayTo: () => new Turnstile(), ports })
+  void rpc.listen({ host: 'peer', port: 1 }, {} as never)
+  turnstile.end()
+  const ending = rpc.end()
+  opening.resolve({ port: 9093, close })
+  await ending
+  expect([close.mock.calls.length, ports.size]).toEqual([1, 0])
+})
