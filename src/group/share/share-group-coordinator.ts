@@ -180,9 +180,14 @@ export class ShareGroupCoordinator {
     const result = await this.#inOrder(groupId, async () => {
       const deleted = await this.#deleteState(groupId, null)
       if (!deleted.ok) return deleted
-      return await this.#decide<ShareResult<object>>(groupId, (machine, now, ticket) =>
+      const removed = await this.#decide<ShareResult<object>>(groupId, (machine, now, ticket) =>
         machine.shareState.removeGroup(groupId, ticket, now),
       )
+      if (removed.ok || removed.reason !== 'non-empty-group') return removed
+      // A member has joined since the state went. NON_EMPTY_GROUP would say that nothing was deleted, but that member begins
+      // as in a new group, just as if it had joined after the response.
+      const isWhole = [...deleted.topics.values()].every((error) => error === undefined)
+      return isWhole ? deleted : ({ ok: false, reason: 'coordinator-not-available' } as const)
     })
     return result.ok ? null : (deletionRefusals.find((each) => each === result.reason) ?? 'unknown-server-error')
   }

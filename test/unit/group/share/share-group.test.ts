@@ -219,6 +219,21 @@ describe('the offsets of a share group', () => {
     expect([...world.coordinator.groups()]).toEqual([])
   })
 
+  test('count as deleted with the group, although a member joins before the response', async () => {
+    const { world } = await stopped()
+    const gate = deferred<void>()
+    world.stateGate = gate.promise
+    const deleted = world.coordinator.deleteGroups(['g'])
+    await world.time.settle()
+    const a = await world.member('a', ['jobs']).join()
+    gate.resolve()
+    expect(await deleted).toMatchObject([{ reason: null }])
+    await a.beat()
+    await world.time.settle()
+    await a.beat()
+    expect(a.partitions.map((key) => world.states.has(key))).toEqual([true, true])
+  })
+
   test('are not initialized while the requests of a failed deletion may still arrive', async () => {
     const { world, topicId } = await stopped()
     world.isStateDown = true
