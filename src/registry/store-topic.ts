@@ -52,20 +52,32 @@ function creation({ coordination, config }: SchemaRegistryHost) {
 }
 
 /**
- * A leader that was paused or cut off may not know that it has been replaced, and its log's end is then too low. So an
- * in-sync follower must confirm the epoch. One is enough: with three replicas, a write under a new leader needs both of
- * the others. Throws `TransientError`.
+ * A leader that was paused or cut off may not know that it has been replaced, and its log's end is then too low. So another
+ * replica that could be elected must confirm the epoch. One is enough: with three replicas, a write under a new leader needs both
+ * of the others. Throws `TransientError`.
  */
-export async function confirmLeader(client: Cluster, partition: PartitionImage, self: BrokerId): Promise<void> {
+export async function confirmLeader(
+  client: Cluster,
+  partition: PartitionImage,
+  { config, coordination }: Pick<SchemaRegistryHost, 'config' | 'coordination'>,
+): Promise<void> {
   const followers = partition.isr.filter((id) => id !== partition.leader)
-  if (followers.length === 0 || followers.includes(self)) return
+  // If the ISR is only the leader, the controller elects a replica of the ELR.
+  const successors = followers.length > 0 ? followers : partition.elr
+  if (successors.length === 0 || followers.includes(config.nodeId)) return
   const epochAt = async (id: BrokerId) => {
     const request = { topics: [{ name: schemasTopic }], allowAutoTopicCreation: false }
     const [topic] = (await (await client.broker(id)).call(apis.Metadata, request)).topics
     expectNoError(`Topic ${schemasTopic}`, topic?.errorCode ?? -1)
     return topic!.partitions[0]!.leaderEpoch
   }
-  const leaderEpoch = await Promise.any(followers.map(epochAt)).catch(({ errors: [error] }: AggregateError) => {
+  // The replicas of the ELR are usually down, so the controller is asked too.
+  const epochInQuorum = async () => {
+    if (!(await coordination.catchUp())) throw new TransientError('No controller answers')
+    return coordination.image.topics.byName(schemasTopic)?.partitions[0]?.leaderEpoch ?? Number.POSITIVE_INFINITY
+  }
+  const asked = [...successors.map(epochAt), ...(followers.length === 0 ? [epochInQuorum()] : [])]
+  const leaderEpoch = await Promise.any(asked).catch(({ errors: [error] }: AggregateError) => {
     client.forgetTopics() // the followers' addresses come with the topic's metadata
     throw isPermissionFault(error) ? error : new TransientError(`No follower confirms the leader: ${messageOf(error)}`)
   })

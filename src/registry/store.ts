@@ -207,7 +207,7 @@ export class SchemaStore {
   }
 
   async #read(): Promise<void> {
-    const { platform, config, heap } = this.#host
+    const { platform, heap } = this.#host
     if (this.#shortage !== undefined && platform.clock.monotonic() < this.#shortage.untilMs) {
       throw new RegistryError('store-failed', this.#shortage.message)
     }
@@ -217,7 +217,7 @@ export class SchemaStore {
     const client = await this.#client('reader')
     const [endOffsets] = await Promise.all([
       listOffsets(client, [place], latest),
-      confirmLeader(client, topic.partitions[0]!, config.nodeId),
+      confirmLeader(client, topic.partitions[0]!, this.#host),
     ])
     const endOffset = endOffsets.get(partitionName(place))!
     const { leaderEpoch } = topic.partitions[0]!

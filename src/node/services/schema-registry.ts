@@ -26,7 +26,7 @@ export interface SchemaRegistryHost extends ClientChecks {
   readonly audit: AuditLog
   readonly metrics: Metrics
   readonly heap: HeapBudget
-  readonly coordination: Pick<Coordination, 'image' | 'admin' | 'outage'>
+  readonly coordination: Pick<Coordination, 'image' | 'admin' | 'outage' | 'catchUp'>
   readonly brokerAccess: BrokerAccess
   /** For the https:// listeners. */
   readonly tls: (() => TlsIdentity) | undefined
