@@ -183,6 +183,20 @@ export class Cluster {
     }
   }
 
+  /**
+   * The broker for a change of settings, ACLs, quotas, users or voters. A broker that is cut off from its cluster would hold such
+   * a request until the timeout. Where possible this is the broker of `any`, so that the client reads its own change.
+   */
+  async forChange(): Promise<BrokerCalls> {
+    // A command does not repeat a change, so it looks for a broker with the newest metadata before it sends one.
+    if (!this.isPatient) return await this.#view.learnNewest([]).then(() => this.any())
+    await this.refresh([])
+    const asked = addressText((await this.any()).address)
+    const [nodeId] = [...this.#view.brokers].find(([, address]) => addressText(address) === asked) ?? []
+    if (nodeId !== undefined) return await this.watched(nodeId)
+    return await (this.#view.isSoleBroker ? this.any() : this.controller())
+  }
+
   /** Every broker's address, by node id, as the last metadata told. */
   get addresses(): ReadonlyMap<number, Address> {
     return this.#view.brokers

@@ -46,6 +46,8 @@ export interface GroupOffset {
   readonly endOffset: number | null
   /** Null if one of the two is null. */
   readonly lag: number | null
+  /** Set if the coordinator could not prove that it still leads, as on a cluster's last node. The offsets may be too low. */
+  readonly unconfirmed?: boolean
 }
 
 export interface PartitionOffset {

@@ -29,13 +29,14 @@ export async function listGroups(cluster: Cluster): Promise<GroupListing[]> {
 
 export async function groupOffsets(cluster: Cluster, group: string): Promise<GroupOffset[]> {
   requireValid(groupProblems(group))
-  const offsets = await cluster.retrying(() => describeOffsets(cluster, group))
+  const { offsets, isConfirmed } = await cluster.retrying(() => describeOffsets(cluster, group))
   return offsets.map(({ topic, partition, committedOffset: offset, endOffset, lag }) => ({
     topic,
     partition,
     offset,
     endOffset,
     lag,
+    ...(isConfirmed ? {} : { unconfirmed: true }),
   }))
 }
 
@@ -117,6 +118,11 @@ function listProblems(list: readonly unknown[]): string[] {
       ...topicProblems(topic),
       ...check(`to[${index}].partition`, partition, isOffset(partition), 'a whole number, 0 or more'),
       ...check(`to[${index}].offset`, offset, isOffset(offset), 'a whole number, 0 or more'),
+      ...(entry.unconfirmed === true
+        ? [
+            `to[${index}] is unconfirmed, so the group may have gone further. Ask groupOffsets again when the cluster is well`,
+          ]
+        : []),
       ...(isRepeated ? [`to names ${name} twice`] : []),
     ]
   }

@@ -61,7 +61,7 @@ const sources: Readonly<Record<number, ConfigEntrySource>> = {
 
 /** Every setting, sorted by key. Throws `RequestRefusedError`, `UnknownTopicError`, `ClusterUnreachableError`. */
 export async function describeConfigs(cluster: Cluster, resource: ConfigResource): Promise<readonly ConfigEntry[]> {
-  const connection = await connectionFor(cluster, resource)
+  const connection = await (isOneBroker(resource) ? ownBrokerOf(cluster, resource) : cluster.any())
   const asked = { ...protocolName(resource), configurationKeys: null }
   const includeDocumentation = connection.serves(apis.DescribeConfigs, versionWithDocumentation)
   const request = { resources: [asked], includeSynonyms: true, includeDocumentation }
@@ -107,7 +107,7 @@ export async function alterConfigs(
   changes: readonly ConfigChange[],
   validateOnly: boolean,
 ): Promise<RequestRefusedError | UnknownTopicError | undefined> {
-  const connection = await connectionFor(cluster, resource)
+  const connection = await (isOneBroker(resource) ? ownBrokerOf(cluster, resource) : cluster.forChange())
   const configs = changes.map(({ operation, key, value }) => ({
     name: key,
     configOperation: configOperations[operation],
@@ -176,7 +176,7 @@ export async function alterTopicSettings(
   }))
   await cluster.retrying(async () => {
     const request = { resources, validateOnly, mirrorFence: await fence([...changes.keys()]) }
-    const { responses } = await (await cluster.any()).call(apis.IncrementalAlterConfigs, request)
+    const { responses } = await (await cluster.forChange()).call(apis.IncrementalAlterConfigs, request)
     for (const { resourceName: topic, errorCode, errorMessage } of responses) check({ topic, errorCode, errorMessage })
   })
 }
@@ -196,8 +196,11 @@ export function titleOf({ kind, name }: ConfigResource): string {
 }
 
 /** A broker tells and changes only its own settings. */
-async function connectionFor(cluster: Cluster, { kind, name }: ConfigResource): Promise<BrokerConnection> {
-  if (kind !== 'broker' || name === '') return await cluster.any()
+function isOneBroker({ kind, name }: ConfigResource): boolean {
+  return kind === 'broker' && name !== ''
+}
+
+async function ownBrokerOf(cluster: Cluster, { name }: ConfigResource): Promise<BrokerConnection> {
   await cluster.refresh([])
   const id = Number(name)
   if (!cluster.addresses.has(id)) {

@@ -1,5 +1,5 @@
 import { addressText, partitionName, type TopicPartition } from '../../base/index.ts'
-import { apis } from '../../protocol/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
@@ -94,18 +94,39 @@ export interface GroupOffset extends TopicPartition {
 /** Throws `RequestRefusedError`. A group that was never heard of is `Dead` and has neither members nor offsets. */
 export async function describeGroup(cluster: Cluster, groupId: string): Promise<GroupDescription> {
   const membership = await describeMembership(cluster, groupId)
+  const fetch = () => fetchCommitted(cluster, groupId, cluster.isolationLevel === 1, undefined, true)
   return {
     groupId,
     ...membership,
     coordinator: await coordinatorAddress(cluster, groupId),
-    ...(await groupOffsets(cluster, groupId, membership, { mayBeStale: true })),
+    ...(await groupOffsets(cluster, groupId, membership, cluster.isolationLevel, fetch)),
   }
 }
 
-/** A group's offsets beside the high watermarks. It does not wait for open transactions. */
-export async function describeOffsets(cluster: Cluster, groupId: string): Promise<readonly GroupOffset[]> {
-  return (await groupOffsets(cluster, groupId, await describeMembership(cluster, groupId), { isolationLevel: 0 }))
-    .offsets
+/**
+ * A group's offsets beside the high watermarks. It does not wait for open transactions.
+ *
+ * A coordinator confirms offsets by proving that it still leads. The last running node of a cluster cannot do that, because it
+ * looks just like a node that is cut off. Its offsets are then returned as unconfirmed.
+ */
+export async function describeOffsets(
+  cluster: Cluster,
+  groupId: string,
+): Promise<{ readonly offsets: readonly GroupOffset[]; readonly isConfirmed: boolean }> {
+  let isConfirmed = true
+  const fetch = async (): Promise<readonly CommittedOffset[]> => {
+    try {
+      return await fetchCommittedOnce(cluster, groupId, { requireStable: false, mayBeStale: !isConfirmed })
+    } catch (error) {
+      // If most brokers answer, they name the next coordinator soon.
+      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.NOT_COORDINATOR)
+        isConfirmed = (await cluster.tryConfirmView([])) === undefined
+      throw error
+    }
+  }
+  const membership = await describeMembership(cluster, groupId)
+  const { offsets } = await groupOffsets(cluster, groupId, membership, 0, () => cluster.retrying(fetch))
+  return { offsets, isConfirmed }
 }
 
 /** Deletes a group and its offsets. Throws `RequestRefusedError` if it has members or does not exist. */
@@ -125,26 +146,36 @@ export async function fetchCommitted(
   topics?: ReadonlySet<string>,
   mayBeStale = false,
 ): Promise<readonly CommittedOffset[]> {
-  return await cluster.retrying(async () => {
-    const coordinator = await cluster.coordinatorOf(groupId)
-    const answer = await coordinator.call(apis.OffsetFetch, {
-      groupId,
-      topics: null,
-      mayBeStale,
-      // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
-      requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
-    })
-    expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
-    const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
-    return wanted.flatMap(({ name: topic, partitions }) =>
-      partitions.flatMap(
-        ({ partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
-          expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
-          return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, committedLeaderEpoch, metadata }]
-        },
-      ),
-    )
+  return await cluster.retrying(() => fetchCommittedOnce(cluster, groupId, { requireStable, topics, mayBeStale }))
+}
+
+interface OffsetQuestion {
+  readonly requireStable: boolean
+  readonly topics?: ReadonlySet<string> | undefined
+  readonly mayBeStale: boolean
+}
+
+async function fetchCommittedOnce(
+  cluster: Cluster,
+  groupId: string,
+  { requireStable, topics, mayBeStale }: OffsetQuestion,
+): Promise<readonly CommittedOffset[]> {
+  const coordinator = await cluster.coordinatorOf(groupId)
+  const answer = await coordinator.call(apis.OffsetFetch, {
+    groupId,
+    topics: null,
+    mayBeStale,
+    // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
+    requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
   })
+  expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
+  const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
+  return wanted.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap(({ partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
+      expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
+      return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, committedLeaderEpoch, metadata }]
+    }),
+  )
 }
 
 export interface CommittedOffset extends TopicPartition {
@@ -164,12 +195,11 @@ async function groupOffsets(
   cluster: Cluster,
   groupId: string,
   { type, members }: Membership,
-  { isolationLevel = cluster.isolationLevel, mayBeStale = false },
+  isolationLevel: Cluster['isolationLevel'],
+  fetch: () => Promise<readonly CommittedOffset[]>,
 ): Promise<Pick<GroupDescription, 'offsets' | 'uncommittedPartitions'>> {
   const shared = type === 'share' ? await fetchShareOffsets(cluster, groupId) : undefined
-  const committed =
-    shared?.map((each) => ({ ...each, committedOffset: each.startOffset })) ??
-    (await fetchCommitted(cluster, groupId, isolationLevel === 1, undefined, mayBeStale))
+  const committed = shared?.map((each) => ({ ...each, committedOffset: each.startOffset })) ?? (await fetch())
   const shareLags = new Map(shared?.map((each) => [partitionName(each), each.lag]))
   const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
   const memberBy = new Map(

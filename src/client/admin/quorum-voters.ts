@@ -15,7 +15,7 @@ export async function addVoter(
   { id, directoryId }: QuorumVoter,
   { host, port }: { readonly host: string; readonly port: number },
 ): Promise<void> {
-  const connection = await cluster.any()
+  const connection = await cluster.forChange()
   const { timeoutMs } = cluster
   const listeners = [{ name: 'CONTROLLER', host, port }]
   const request = { clusterId: null, timeoutMs, voterId: id, voterDirectoryId: directoryId, listeners }
@@ -25,7 +25,7 @@ export async function addVoter(
 
 /** Removes a voter, which may remain an observer. Throws `RequestRefusedError`. */
 export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumVoter): Promise<void> {
-  const connection = await cluster.any()
+  const connection = await cluster.forChange()
   const request = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
   const answer = await connection.call(apis.RemoveRaftVoter, request, patience(cluster))
   expectNoError(`Voter ${id}`, answer.errorCode, answer.errorMessage)
@@ -36,7 +36,7 @@ export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumV
  * Throws `RequestRefusedError`, with UNSUPPORTED_VERSION below metadata.version 4.
  */
 export async function unregisterController(cluster: Cluster, controllerId: number): Promise<boolean> {
-  const connection = await cluster.any()
+  const connection = await cluster.forChange()
   const answer = await connection.call(apis.UnregisterController, { controllerId }, patience(cluster))
   if (answer.errorCode === ErrorCode.CONTROLLER_ID_NOT_REGISTERED) return false
   expectNoError(`Controller ${controllerId}`, answer.errorCode, answer.errorMessage)

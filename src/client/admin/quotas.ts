@@ -48,7 +48,7 @@ export async function alterQuotas(
   const ops = [...changes].map(([key, value]) => ({ key, value: value ?? 0, remove: value === null }))
   await cluster.retrying(async () => {
     const request = { entries: [{ entity, ops }], validateOnly: false }
-    const { entries } = await (await cluster.any()).call(apis.AlterClientQuotas, request)
+    const { entries } = await (await cluster.forChange()).call(apis.AlterClientQuotas, request)
     for (const { errorCode, errorMessage } of entries) expectNoError('Quotas', errorCode, errorMessage)
   })
 }

@@ -76,7 +76,7 @@ async function alter(
   cluster: Cluster,
   request: MessageInput<typeof apis.AlterUserScramCredentials.request>,
 ): Promise<void> {
-  const { results } = await (await cluster.any()).call(apis.AlterUserScramCredentials, request)
+  const { results } = await (await cluster.forChange()).call(apis.AlterUserScramCredentials, request)
   for (const { user, errorCode, errorMessage } of results) expectNoError(`User ${user}`, errorCode, errorMessage)
 }
 

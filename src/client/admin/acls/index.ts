@@ -23,14 +23,16 @@ export async function listAcls(cluster: Cluster, filters: readonly AclFilter[]):
 export async function createAcls(cluster: Cluster, acls: readonly Acl[]): Promise<void> {
   const creations = acls.map(encodeAcl).map((acl) => ({ ...acl, resourcePatternType: acl.patternType }))
   await cluster.retrying(async () => {
-    const { results } = await (await cluster.any()).call(apis.CreateAcls, { creations })
+    const { results } = await (await cluster.forChange()).call(apis.CreateAcls, { creations })
     for (const { errorCode, errorMessage } of results) expectNoError('ACLs', errorCode, errorMessage)
   })
 }
 
 /** Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`. */
 export async function deleteAcls(cluster: Cluster, filters: readonly AclFilter[]): Promise<readonly Acl[]> {
-  const { filterResults } = await (await cluster.any()).call(apis.DeleteAcls, { filters: filters.map(encodeFilter) })
+  const { filterResults } = await (await cluster.forChange()).call(apis.DeleteAcls, {
+    filters: filters.map(encodeFilter),
+  })
   const deleted = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
   for (const { errorCode, errorMessage } of [...filterResults, ...deleted])
     expectNoError('ACLs', errorCode, errorMessage)
