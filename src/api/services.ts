@@ -133,6 +133,8 @@ export interface ApiServicesOptions {
   readonly coordination: Coordination
   readonly voterReach: () => Promise<VoterReach>
   readonly conditions?: () => readonly BrokerCondition[]
+  /** True if the cluster has probably replaced this broker, and its metadata cannot show that. */
+  readonly isCutOff?: () => boolean
   /** Connects to that broker's inter-broker address. False if it does not respond there. */
   readonly reachBroker?: (brokerId: number) => Promise<boolean>
   readonly load?: () => Promise<BrokerLoad>

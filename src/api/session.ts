@@ -30,7 +30,7 @@ export class Session {
   /** True if ApiVersions named a broker of a release after 0.4. */
   isCurrentBroker = false
   /** Its signal replaces the connection's in a long poll. Undefined for a client that is not steered. */
-  steering: { readonly waitSignal: AbortSignal } | undefined
+  steering: { readonly waitSignal: AbortSignal; readonly isCutOff: boolean } | undefined
 
   constructor(connection: ConnectionFacts) {
     this.connection = connection

@@ -222,6 +222,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     producerIds,
     mayCoordinate: coordinators.mayCoordinate,
     askBroker: coordinators.askDirectly,
+    isCutOff: () => failover.isCutOff,
     platform: waitPlatform,
     log: logger,
     metrics,

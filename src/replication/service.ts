@@ -75,6 +75,8 @@ export interface ReplicaRefused {
   readonly ok: false
   readonly reason: ReplicaRefusal
   readonly message?: string
+  /** With 'offset-out-of-range': the reader is ahead of this log, and not below its start. */
+  readonly isBeyondEnd?: boolean
 }
 
 export interface AppendAllRequest extends AppendSettings {

@@ -398,11 +398,13 @@ class PartitionAnswers {
   readonly #hints: LeaderHints
   readonly #abortedTransactions: never[] | null
   readonly #isOfConsumer: boolean
+  readonly #isCutOff: boolean
   readonly #traffic: DataContext['services']['traffic']
 
   constructor(request: FetchRequest, context: DataContext) {
     this.#apiVersion = context.apiVersion
     this.#isOfConsumer = !('follower' in readerOf(request, context.apiVersion))
+    this.#isCutOff = context.session.steering?.isCutOff === true
     this.#traffic = context.services.traffic
     this.#hints = new LeaderHints(context)
     this.#abortedTransactions = isReadCommitted(request) ? [] : null
@@ -440,6 +442,9 @@ class PartitionAnswers {
       return divergingEpoch === undefined || this.#apiVersion < 12 ? answer : { ...answer, divergingEpoch }
     }
     this.#traffic?.get(topic)?.countRefusedFetch(outcome.reason)
+    // The offset may exist at the next leader. After OFFSET_OUT_OF_RANGE the consumer would reset its position.
+    if (outcome.isBeyondEnd && this.#isCutOff && this.#isOfConsumer)
+      return refusedPartition(partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     let errorCode = errorCodeOf(outcome.reason)
     // Clients of this version do not know the code. They should look for another leader.
     if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#apiVersion <= 5) {

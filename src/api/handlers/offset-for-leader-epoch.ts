@@ -57,5 +57,7 @@ async function endOffset(
     leaderEpoch as LeaderEpoch,
   )
   if (!found.ok) return { partition, errorCode: errorCodeOf(found.reason) }
+  // The next leader may have begun that epoch. A consumer would take -1 for lost records, and reset its position.
+  if (found.endOffset < 0 && services.isCutOff?.()) return { partition, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
   return { partition, errorCode: ErrorCode.NONE, leaderEpoch: found.leaderEpoch, endOffset: found.endOffset }
 }

@@ -116,6 +116,11 @@ export class SteeredClient {
     return this.#notice !== undefined || this.#refused !== undefined || this.#steering.access !== 'open'
   }
 
+  /** Another broker may lead by now, and have records beyond the end of this broker's logs. */
+  get isCutOff(): boolean {
+    return this.#steering.access !== 'open'
+  }
+
   /** For a long poll. It aborts with the connection's signal, and at a notice. */
   get waitSignal(): AbortSignal {
     const { signal } = this.#session.connection

@@ -432,7 +432,7 @@ export function checkPosition(
   if (lastFetchedEpoch >= 0 && !(wasEmptied && fetchOffset > log.logEndOffset)) {
     const { leaderEpoch: epoch, endOffset } = log.endOffsetForEpoch(lastFetchedEpoch as LeaderEpoch)
     // This log has never seen the reader's epoch, so it lost records that the reader has.
-    if (epoch < 0) return outOfRange
+    if (epoch < 0) return beyondEnd
     if (epoch < lastFetchedEpoch || endOffset < fetchOffset) return { epoch, endOffset }
     // A follower below an inexact end meets a gap, which `MissedDeletions` finds. A member of ISR or ELR has the committed
     // records, and only those are ever removed.
@@ -443,7 +443,8 @@ export function checkPosition(
       if (!isExact) return startOverEpoch(epoch)
     }
   }
-  if (fetchOffset < log.logStartOffset || fetchOffset > log.logEndOffset) return outOfRange
+  if (fetchOffset < log.logStartOffset) return outOfRange
+  if (fetchOffset > log.logEndOffset) return beyondEnd
   return follower !== undefined && fetchOffset < log.localStartOffset
     ? sendToStore(partition, follower, fetchOffset)
     : undefined
@@ -468,6 +469,7 @@ export function sendToStore(
 
 const served = { ok: true } as const
 const outOfRange: ReplicaRefused = { ok: false, reason: 'offset-out-of-range' }
+const beyondEnd: ReplicaRefused = { ...outOfRange, isBeyondEnd: true }
 const emptyRead: ReadResult = { chunks: [], sizeBytes: 0, release() {} }
 
 function readOutcome(read: ReadResult | OffsetOutOfRange): Read {
