@@ -29,7 +29,7 @@ import {
   selectionIdOf,
   snapshotKey,
 } from './format/index.ts'
-import { keepText, nextKeep, readBase } from './history.ts'
+import { keepText, nextKeep, readBase, withUnreadKeeps } from './history.ts'
 import {
   ClusterLostError,
   checkSameCluster,
@@ -174,7 +174,8 @@ export class Backup {
     const view = await readBase(this.#archive, names)
     for (const reason of view.damaged.values())
       this.#notices.once(`${reason}. The backup goes on from an earlier snapshot`)
-    const earlier = [view.snapshot ?? [], this.#last?.snapshot ?? []].flat()
+    const { snapshot: stored, unread } = await withUnreadKeeps(this.#archive, names, view)
+    const earlier = [stored ?? [], this.#last?.snapshot ?? []].flat()
     const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
     const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
     const doubt = await source
@@ -190,6 +191,7 @@ export class Backup {
       previous: [...new Set([...view.parts.keys(), ...(this.#last === undefined ? [] : [this.#last.key])])],
       unsavedTopics: listed.filter(({ isInternal }) => !isInternal).map(({ name }) => name),
       witnessIds: witnessIdsOf(listed),
+      unread,
     }
     if (doubt !== undefined) {
       const outcome = await this.#salvage(identity, topics, base, doubt.message)
@@ -228,6 +230,7 @@ export class Backup {
       finishedMs: source.platform.clock.now(),
       keep,
       keptFromMs: limitMs,
+      setAsideIds: [...lostIds],
       topics: saved,
       deletedTopics: deleted.map(({ name, topicId }) => ({ name, topicId, timeMs })),
       ...parts,
@@ -256,7 +259,7 @@ export class Backup {
    * the store has: no topic, setting, offset or ACL. Returns a sentence.
    */
   async #salvage(
-    identity: Pick<Snapshot, 'clusterId' | 'timeMs' | 'previous' | 'unsavedTopics' | 'witnessIds'>,
+    identity: Pick<Snapshot, 'clusterId' | 'timeMs' | 'previous' | 'unsavedTopics' | 'witnessIds' | 'unread'>,
     topics: readonly SourceTopic[],
     base: Snapshot | undefined,
     reason: string,
@@ -296,10 +299,11 @@ export class Backup {
     timeMs: number,
   ): Promise<{ lostIds: Set<string>; heldMs: number }> {
     const leftMs = (name: string) => (saved.some((each) => each.name === name) ? timeMs : Number.POSITIVE_INFINITY)
-    const lost = await setAsideAmong(this.#options.source, [
+    const missing = [
       ...absent.map(({ name, topicId }) => ({ name, topicId, timeMs: leftMs(name) })),
       ...(base?.deletedTopics ?? []),
-    ])
+    ]
+    const lost = await setAsideAmong(this.#options.source, missing, base?.setAsideIds ?? [])
     for (const { name, timeMs } of lost) {
       const way = Number.isFinite(timeMs)
         ? `. A restore with --until ${isoTime(timeMs - 1)} has it, so nothing later expires until they are discarded`
@@ -360,7 +364,7 @@ export class Backup {
       const names = await this.#archive.listSnapshots()
       const own = names.find(({ key }) => key === this.#last!.key)
       // A snapshot that is unreadable, or that another job has just written, may ask for a longer time.
-      const newest = await this.#archive.viewAt(names)
+      const newest = await withUnreadKeeps(this.#archive, names, await this.#archive.viewAt(names))
       const isLonger = (newest.snapshot?.keep?.ms ?? 0) > (snapshot.keep?.ms ?? 0)
       const isInDoubt = names.some(({ key, timeMs }) => view.damaged.has(key) && timeMs > limitMs)
       if (own === undefined || isLonger || (isInDoubt && view.snapshot === undefined)) return null

@@ -1,4 +1,5 @@
 /** The state that a new snapshot takes over from the earlier ones. */
+import { ObjectStoreError } from '../../platform/index.ts'
 import { type Archive, unlessDamaged, type View } from './archive.ts'
 import { DamagedObjectError, mergeSnapshots, type Snapshot, type SnapshotName } from './format/index.ts'
 
@@ -21,6 +22,30 @@ export async function readBase(archive: Archive, names: readonly SnapshotName[])
   const spanMs = merged.timeMs - (names[1]?.timeMs ?? merged.timeMs)
   const keep = spanMs > defaultKeepMs ? { ms: Math.ceil(spanMs / dayMs) * dayMs, shortenedMs: 0 } : null
   return { ...view, snapshot: { ...merged, witnessIds, keep } }
+}
+
+/**
+ * A run that cannot read the newest snapshots does not learn their `keep`, and its own snapshot would hide them from all
+ * later runs. So it notes their keys. This reads them again, and returns the view's snapshot with the `keep` that counts.
+ */
+export async function withUnreadKeeps(
+  archive: Archive,
+  names: readonly SnapshotName[],
+  view: View,
+): Promise<{ readonly snapshot: Snapshot | undefined; readonly unread: readonly string[] }> {
+  let { snapshot } = view
+  const unread = new Set(view.damaged.keys())
+  const noted = new Set([...view.parts.values()].flatMap((part) => part.unread ?? []))
+  for (const { key } of names.filter((name) => noted.has(name.key))) {
+    try {
+      const earlier = await archive.readSnapshot(key)
+      snapshot &&= { ...snapshot, keep: mergeSnapshots([earlier, snapshot]).keep }
+    } catch (error) {
+      if (!(error instanceof DamagedObjectError || error instanceof ObjectStoreError)) throw error
+      unread.add(key)
+    }
+  }
+  return { snapshot, unread: [...unread] }
 }
 
 /** The value that the location remembers from now on, and the one that this job applies. Only `shortens` lowers either. */

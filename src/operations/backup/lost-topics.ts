@@ -48,17 +48,22 @@ export async function confirmDeleted(source: Cluster, topics: readonly NamedTopi
   )
 }
 
-/** The topics of which a broker has set a log aside: the metadata has lost them. None if the brokers can't be asked. */
+/**
+ * The topics of which a broker has set a log aside: the metadata has lost them. `knownIds` were set aside at the last
+ * snapshot. They still count unless every broker has answered for all its directories.
+ */
 export async function setAsideAmong<Topic extends NamedTopic>(
   source: Cluster,
   topics: readonly Topic[],
+  knownIds: readonly string[],
 ): Promise<Topic[]> {
   if (topics.length === 0) return []
   try {
-    const ids = new Set<string | null>((await logsAtBrokers(source)).logs.map(({ topicId }) => topicId))
+    const { logs, seesAll } = await logsAtBrokers(source)
+    const ids = new Set<string | null>([...logs.map(({ topicId }) => topicId), ...(seesAll ? [] : knownIds)])
     return topics.filter(({ topicId }) => ids.has(topicId))
   } catch (error) {
-    if (error instanceof RookeryError) return []
+    if (error instanceof RookeryError) return topics.filter(({ topicId }) => knownIds.includes(topicId))
     throw error
   }
 }

@@ -21,6 +21,10 @@ export interface Snapshot {
   readonly topics: readonly SnapshotTopic[]
   /** Topics whose deletion the cluster has confirmed. Only their slices may all expire. */
   readonly deletedTopics: readonly { readonly name: string; readonly topicId: string; readonly timeMs: number }[]
+  /** The ids of the missing topics whose logs brokers have set aside. Releases up to 0.11 lack this field and the next. */
+  readonly setAsideIds?: readonly string[]
+  /** The keys of earlier snapshots that could not be read. They may have a longer `keep`, so each run tries them again. */
+  readonly unread?: readonly string[]
   /** Topics of the cluster that no backup has saved. */
   readonly unsavedTopics: readonly string[]
   /** Ids of some topics of the cluster, internal ones first. A cluster that has none of them has lost its data. */
