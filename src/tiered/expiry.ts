@@ -154,7 +154,12 @@ export class Expiry {
     const { retentionMs, retentionBytes } = this.#replica.policy()
     let excessBytes = -1
     if (isLimit(retentionBytes)) {
-      const { uploadedEndOffset, sizeBytes } = this.#catalog
+      const { uploadedEndOffset } = this.#catalog
+      // The records of slices behind a hole on the disk count as local bytes.
+      let sizeBytes = 0
+      for (const extent of this.#catalog.extentsFrom(log.logStartOffset)) {
+        if (extent.startOffset < uploadedEndOffset) sizeBytes += sizeOf(extent)
+      }
       const localBytes = uploadedEndOffset < log.logEndOffset ? await log.tiering.bytesFrom(uploadedEndOffset) : 0
       excessBytes = sizeBytes + localBytes - retentionBytes
     }

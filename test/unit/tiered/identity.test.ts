@@ -1,6 +1,6 @@
 /** A segment goes only for slices that are in this cluster's store, and of this log's history. */
 import { describe, expect, test } from 'vitest'
-import { FakeReplica, readsBack, setUp, topicId } from './support.ts'
+import { batchBytes, FakeReplica, readsBack, setUp, topicId } from './support.ts'
 
 describe('a store without the marker', () => {
   async function unmounted() {
@@ -62,6 +62,19 @@ test('a slice that the store has lost is uploaded again before its segment goes'
   faults.clear()
   await simulation.runFor(60_000)
   expect([partition.removableEndOffset(false), names()]).toEqual([32, ['0-16-0', '16-32-0']])
+})
+
+test('retention by size counts the records behind a lost slice once', async () => {
+  const { simulation, storage, objects, faults } = setUp()
+  const replica = new FakeReplica().append(32)
+  replica.settings.retentionBytes = 33 * batchBytes
+  storage.open(replica)
+  await simulation.runFor(60_000)
+  objects.delete([...objects.keys()][1]!)
+  faults.set('put', 'fails')
+  Object.assign(replica, { localStartOffset: 16, awaitedUploadOffset: 32 })
+  await simulation.runFor(90_000)
+  expect(replica.logStartOffset).toBe(0)
 })
 
 describe('after a restore of the data directories', () => {
