@@ -23,10 +23,18 @@ interface Compactable {
  * instance.
  *
  * Level opens without an error after a damaged write-ahead log and skips what it can't read: whoever reads from it has
- * to check that all is there.
+ * to check that all is there. It also skips a write-ahead log that it cannot open, and then deletes that file. So `files`
+ * reads those logs first, and an error of the disk ends the opening while the entries are still there.
  */
-export async function openLevelStore(directory: string): Promise<KeyValueStore> {
+export async function openLevelStore(directory: string, files: Files): Promise<KeyValueStore> {
   const Level = await loadLevel()
+  const failToOpen = (cause: unknown): never => {
+    const reason = isDiskFull(cause) ? 'The disk is full: no space to open' : 'Cannot open'
+    const detail = messageOf(isDiskFull(cause) ? (cause as Error).cause : cause)
+    throw new RaftStorageError(`${reason} the Raft log in ${directory}: ${detail}`, { cause })
+  }
+  // Before the constructor, which begins to open the store.
+  await readWriteAheadLogs(files, directory).catch(failToOpen)
   const level = new Level<Uint8Array, Uint8Array>(directory, {
     keyEncoding: 'view',
     valueEncoding: 'view',
@@ -43,11 +51,7 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
       throw fullDiskError(cause, 'open', directory) ?? cause
     }
   }
-  await open(true).catch((cause: unknown) => {
-    const reason = isDiskFull(cause) ? 'The disk is full: no space to open' : 'Cannot open'
-    const detail = messageOf(isDiskFull(cause) ? (cause as Error).cause : cause)
-    throw new RaftStorageError(`${reason} the Raft log in ${directory}: ${detail}`, { cause })
-  })
+  await open(true).catch(failToOpen)
   /** Level's calls run on separate threads and can reorder, so each waits for the previous one. */
   let last: Promise<unknown> = Promise.resolve()
   let isClosed = false
@@ -83,6 +87,10 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
         // Each compaction adds to LevelDB's MANIFEST and LOG, which only an opening starts afresh.
         await inTurn(async () => {
           if (isClosed) return
+          // An opening skips a write-ahead log that it cannot read, for lack of a file descriptor too, and deletes it.
+          // So that log must be empty. The compaction of any range moves its batches into a table.
+          await (level as unknown as Compactable).compactRange(Uint8Array.of(0), Uint8Array.of(0))
+          if (await hasContent(files, directory, /\.log$/)) return
           needsOpening = true
           await level.close()
         })
@@ -108,10 +116,19 @@ export async function forgetUnfinishedStore(files: Files, directory: string): Pr
   if ((await files.stat(current))?.sizeBytes !== first.length) return
   if ((await files.readFile(current, first.length))?.toString() !== first) return
   // A damaged CURRENT may name that file too.
+  if (!(await hasContent(files, directory, /\.(?:log|ldb|sst)$/))) await files.remove(current)
+}
+
+async function readWriteAheadLogs(files: Files, directory: string): Promise<void> {
+  for (const { name } of (await files.list(directory)) ?? [])
+    if (name.endsWith('.log')) await files.readFile(`${directory}/${name}`, Number.MAX_SAFE_INTEGER)
+}
+
+async function hasContent(files: Files, directory: string, names: RegExp): Promise<boolean> {
   for (const { name } of (await files.list(directory)) ?? []) {
-    if (/\.(?:log|ldb|sst)$/.test(name) && (await files.stat(`${directory}/${name}`))?.sizeBytes !== 0) return
+    if (names.test(name) && (await files.stat(`${directory}/${name}`))?.sizeBytes !== 0) return true
   }
-  await files.remove(current)
+  return false
 }
 
 function fullDiskError(error: unknown, operation: string, directory: string): FileError | undefined {

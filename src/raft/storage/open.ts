@@ -29,7 +29,7 @@ export async function openDurableStorage(
     readonly directory: string
     readonly scheduleSync: ScheduleSync
     /** Opens the store in a folder; Level when left out. A simulation has one of its own. */
-    readonly openStore?: (directory: string) => Promise<KeyValueStore>
+    readonly openStore?: (directory: string, files: Files) => Promise<KeyValueStore>
   },
 ): Promise<RaftStorage> {
   const { files, directory, timers, bootstrap, scheduleSync } = options
@@ -43,7 +43,7 @@ export async function openDurableStorage(
       // cache.
       if (openStore === openLevelStore && process.platform === 'darwin') await files.syncDirectory(`${directory}/log`)
     })
-  const open = async () => withScheduledSyncs(await openStore(`${directory}/log`), sync)
+  const open = async () => withScheduledSyncs(await openStore(`${directory}/log`, files), sync)
   if (openStore === openLevelStore) await forgetUnfinishedStore(files, `${directory}/log`)
   const store = await open()
   await files.syncDirectory(directory)

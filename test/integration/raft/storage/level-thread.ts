@@ -1,7 +1,8 @@
 import { workerData } from 'node:worker_threads'
+import { createRealPlatform } from '../../../../src/platform/index.ts'
 import { openLevelStore } from '../../../../src/raft/storage/level-store.ts'
 
 // A worker thread that uses Level, and ends.
-const store = await openLevelStore(workerData as string)
+const store = await openLevelStore(workerData as string, createRealPlatform().files)
 await store.batch([{ type: 'put', key: Uint8Array.of(1), value: Uint8Array.of(2) }], { sync: true })
 await store.close()

@@ -121,7 +121,7 @@ describe('openDurableStorage()', () => {
   test('keeps its keys and frees its lock when it is closed during a reclaim', async () => {
     const key = Uint8Array.of(1)
     for (let round = 0; round < 8; round++) {
-      const store = await openLevelStore(join(directory, 'closed'))
+      const store = await openLevelStore(join(directory, 'closed'), platform.files)
       expect((await store.get(key))?.[0]).toBe(round === 0 ? undefined : round - 1)
       const write = () => store.batch([{ type: 'put', key, value: Uint8Array.of(round) }], { sync: true })
       await write()
@@ -133,7 +133,7 @@ describe('openDurableStorage()', () => {
   })
 
   test('fails, and starts no empty store, if its folder is gone at a reclaim', async () => {
-    const store = await openLevelStore(join(directory, 'gone'))
+    const store = await openLevelStore(join(directory, 'gone'), platform.files)
     onTestFinished(() => store.close())
     rmSync(join(directory, 'gone'), { recursive: true })
     await store.reclaim?.()
@@ -228,7 +228,7 @@ await describeWithSmallDisk('a reclaim on a full disk', () => {
     const storage = await openDurableStorage({
       ...options,
       openStore: async (path) => {
-        const store = await openLevelStore(path)
+        const store = await openLevelStore(path, files)
         return { ...store, reclaim: () => disk.fill().then(store.reclaim) }
       },
     })

@@ -22,7 +22,7 @@ let memory = new MemoryStore()
 const stores: Readonly<Record<string, (name: string) => Promise<KeyValueStore>>> = {
   'the store in memory': async () => memory,
   'the simulated store': (name) => openSimulatedStore(platform.files, `${directory}/simulated-${name}`),
-  Level: (name) => openLevelStore(`${directory}/level-${name}`),
+  Level: (name) => openLevelStore(`${directory}/level-${name}`, platform.files),
 }
 
 const put = (key: string, value: string) =>

@@ -1,18 +1,19 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { loadLevel } from '../../../../src/platform/index.ts'
+import { createRealPlatform, FileError, loadLevel } from '../../../../src/platform/index.ts'
 import { openLevelStore } from '../../../../src/raft/storage/level-store.ts'
 
 const { prototype: level } = await loadLevel()
+const { files } = createRealPlatform()
 const key = Buffer.from('key')
 const put = [{ type: 'put', key, value: Buffer.from('value') }] as const
 const noSpace = new Error('IO error: No space left on device')
 
 async function opened() {
   const directory = mkdtempSync(join(tmpdir(), 'rookery-level-'))
-  const store = await openLevelStore(directory)
+  const store = await openLevelStore(directory, files)
   onTestFinished(async () => {
     vi.restoreAllMocks()
     await store.close()
@@ -41,7 +42,25 @@ test('reclaim() frees the space of deleted values, starts a new MANIFEST, and ke
   }
   expect(filesLike(/\.ldb$/)).toEqual([])
   expect(filesLike(/MANIFEST/)).not.toEqual(manifests)
-  await expect(openLevelStore(directory)).rejects.toThrow('Cannot open the Raft log')
+  await expect(openLevelStore(directory, files)).rejects.toThrow('Cannot open the Raft log')
+})
+
+test('reclaim() opens the store again only with an empty write-ahead log, which Level would drop if it could not read it', async () => {
+  const { directory, store, filesLike } = await opened()
+  const { open } = level
+  const sizes: number[] = []
+  vi.spyOn(level, 'open').mockImplementation(function (this: typeof level, ...args: Parameters<typeof open>) {
+    sizes.push(...filesLike(/\.log$/).map((name) => statSync(join(directory, name)).size))
+    return open.apply(this, args)
+  } as never)
+  await store.batch(put, { sync: true })
+  let isDone = false
+  const reclaiming = store.reclaim?.().then(() => {
+    isDone = true
+  })
+  while (!isDone) await store.batch(put, { sync: true })
+  await reclaiming
+  expect(sizes).toEqual([0])
 })
 
 test('a store that is closed during reclaim() stays closed', async () => {
@@ -63,7 +82,7 @@ test("Level's errors for a full disk are recognized", async () => {
   vi.spyOn(level, 'batch').mockRejectedValue(noSpace)
   vi.spyOn(level, 'open').mockRejectedValue(noSpace)
   await expect(store.batch(put, { sync: true })).rejects.toMatchObject({ systemCode: 'ENOSPC' })
-  await expect(openLevelStore(directory)).rejects.toThrow(/^The disk is full.*No space left/)
+  await expect(openLevelStore(directory, files)).rejects.toThrow(/^The disk is full.*No space left/)
 })
 
 test("Level's other write errors reach the caller unchanged", async () => {
@@ -71,4 +90,15 @@ test("Level's other write errors reach the caller unchanged", async () => {
   const broken = new Error('IO error: Input/output error')
   vi.spyOn(level, 'batch').mockRejectedValue(broken)
   await expect(store.batch(put, { sync: true })).rejects.toBe(broken)
+})
+
+test('an opening that cannot read the write-ahead log fails, and leaves its entries for the next opening', async () => {
+  const { directory, store } = await opened()
+  await store.batch(put, { sync: true })
+  await store.close()
+  vi.spyOn(files, 'readFile').mockRejectedValueOnce(new FileError('read', directory, 'EIO'))
+  await expect(openLevelStore(directory, files)).rejects.toThrow('Cannot open the Raft log')
+  const again = await openLevelStore(directory, files)
+  expect(await again.get(key)).toHaveLength(5)
+  await again.close()
 })
