@@ -24,6 +24,7 @@ import { isActive } from './elections/partition-change.ts'
 import { reportReplicas } from './elections/replica-reports.ts'
 import { decodeReport, type EncodedReport, encodedReportShape } from './elections/report-codec.ts'
 import { listWaitingPartitions } from './elections/waiting-partitions.ts'
+import { withinEntrySize } from './entry-size.ts'
 import { updateFeatures } from './features.ts'
 import type { Decide } from './loop/controller-loop.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './placement/reassignment.ts'
@@ -148,7 +149,7 @@ export const metadataRequests = {
     decide({ requests, validateOnly }: Batch<CreateTopicRequest>, { settings, configRules, random }) {
       const topicIds = requests.map(() => random.uuid())
       const context = { settings, configRules, validateOnly, topicIds, placementStart: random.int(2 ** 31) }
-      return (head) => createTopics(head, requests, context)
+      return (head) => withinEntrySize(createTopics(head, requests, context))
     },
   },
   deleteTopics: {
@@ -181,7 +182,7 @@ export const metadataRequests = {
     admin: toBatch<AlterConfigRequest>,
     needsPositiveTimeout: true,
     decide({ requests, validateOnly }: Batch<AlterConfigRequest>, { settings, configRules }) {
-      return (head) => alterConfigs(head, requests, { settings, configRules, validateOnly })
+      return (head) => withinEntrySize(alterConfigs(head, requests, { settings, configRules, validateOnly }))
     },
   },
   registerBroker: {
@@ -299,7 +300,7 @@ export const metadataRequests = {
     }),
     isIdempotent: false,
     admin: unchanged<AlterCredentialsRequest>,
-    decide: (request: AlterCredentialsRequest) => (head) => alterCredentials(head, request),
+    decide: (request: AlterCredentialsRequest) => (head) => withinEntrySize(alterCredentials(head, request)),
   },
   createAcls: {
     shape: struct({ acls: arrayOf(acl(text)) }),
@@ -307,7 +308,7 @@ export const metadataRequests = {
     admin: (acls: readonly AclBinding[], _options: TimeLimit) => ({ acls }),
     decide({ acls }: { readonly acls: readonly AclBinding[] }, { random }) {
       const ids = acls.map(() => random.uuid())
-      return (head) => createAcls(head, acls, ids)
+      return (head) => withinEntrySize(createAcls(head, acls, ids))
     },
   },
   deleteAcls: {
@@ -328,7 +329,7 @@ export const metadataRequests = {
     isIdempotent: false,
     admin: toBatch<AlterQuotaRequest>,
     decide({ requests, validateOnly }: Batch<AlterQuotaRequest>) {
-      return (head) => alterClientQuotas(head, requests, validateOnly)
+      return (head) => withinEntrySize(alterClientQuotas(head, requests, validateOnly))
     },
   },
   electLeaders: {

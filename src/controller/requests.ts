@@ -100,7 +100,13 @@ export type AlterConfigResult =
   | { readonly ok: true }
   | {
       readonly ok: false
-      readonly reason: 'unknown-topic' | 'invalid-topic' | 'invalid-config' | 'invalid-request' | 'unsupported-version'
+      readonly reason:
+        | 'unknown-topic'
+        | 'invalid-topic'
+        | 'invalid-config'
+        | 'invalid-request'
+        | 'unsupported-version'
+        | 'policy-violation'
       readonly message: string
     }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { alterClientQuotas, alterConfigs, createAcls } from '../../../src/controller/index.ts'
+import { metadataRequests } from '../../../src/controller/request-table.ts'
 import type { ConfigChange } from '../../../src/controller/requests.ts'
 import { apis, decodeMessage, encodeMessage, Reader, Writer } from '../../../src/protocol/index.ts'
 import { aclOf } from '../../support/security/acls.ts'
@@ -73,3 +74,20 @@ test.each([0, 1])(
     expect(entries).toMatchObject([{ entity, errorMessage: expect.stringContaining('... (cut from 40000 bytes)') }])
   },
 )
+
+test('a request is refused whole if its entry would be larger than a follower accepts', () => {
+  const changes = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage'].map((key) => ({ key, value: 1 }))
+  const setQuotas = (count: number) => {
+    const entityOf = (i: number) => [{ entityType: 'client-id', entityName: `${i}`.padEnd(30_000, 'x') }]
+    const requests = Array.from({ length: count }, (_, i) => ({ entity: entityOf(i), changes }))
+    return metadataRequests.alterClientQuotas.decide({ requests, validateOnly: false })(image)
+  }
+  expect(setQuotas(600).records).toHaveLength(1800)
+  const { records, response } = setQuotas(800)
+  expect(records).toHaveLength(0)
+  expect(response).toHaveLength(800)
+  expect(response[799]).toMatchObject({
+    reason: 'policy-violation',
+    message: expect.stringContaining('at most 58720256'),
+  })
+})
