@@ -1,7 +1,7 @@
 /** The first commands of the manual, as typed, beside a new clone of the last commit. */
 import { execFileSync } from 'node:child_process'
 import { mkdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { startBroker as startEmbedded } from '../../../src/index.ts'
 import { inlineCommand, readmeExample, root } from '../../support/manual/readme.ts'
@@ -11,7 +11,21 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const timeoutMs = 600_000
 
-/** A directory with a clone, `rookery`, and an empty project, `shop`. */
+/** Version 1 of this client stores only the first of these records. */
+const concurrentSends = `
+import { Producer } from '@platformatic/kafka'
+import { startBroker } from 'rookery'
+
+const broker = await startBroker({ topics: ['orders'] })
+const producer = new Producer({ clientId: 'shop', bootstrapBrokers: broker.brokers, idempotent: true })
+const send = (_, i) => producer.send({ messages: [{ topic: 'orders', value: Buffer.from(String(i)) }] })
+await Promise.all(Array.from({ length: 50 }, send))
+console.log(\`\${(await broker.records('orders')).length} stored\`)
+await producer.close()
+await broker.stop()
+`
+
+/** A directory with a clone, `rookery`, and an empty project, `shop`. The commands run on Node 20, for which npm chooses older packages. */
 async function prepare(cwdName: 'rookery' | 'shop') {
   const folder = await temporaryFolder()
   onTestFinished(() => folder[Symbol.asyncDispose]())
@@ -20,7 +34,11 @@ async function prepare(cwdName: 'rookery' | 'shop') {
   const cwd = join(folder.path, cwdName)
   const port = await freePortRange(6)
   const address = `localhost:${port}`
-  const env = { VITEST: '', ROOKERY_HTTP_PORT: '0' }
+  const oldNode = join(folder.path, 'old-node')
+  execFileSync('npm', ['install', '--prefix', oldNode, '--no-save', `node-${process.platform}-${process.arch}@20`])
+  const others = process.env.PATH!.split(delimiter).filter((path) => !path.includes('node_modules'))
+  const PATH = [join(oldNode, 'node_modules/.bin'), ...others].join(delimiter)
+  const env = { VITEST: '', ROOKERY_HTTP_PORT: '0', PATH }
   const run = async (script: string) => {
     const { exitCode, output } = await runProgram('sh', ['-ec', script], { cwd, env, timeoutMs })
     expect(exitCode, output).toBe(0)
@@ -65,7 +83,10 @@ test('a new project installs Rookery, passes its first test and runs a job twice
   for (const name of ['first.test.ts', 'failover.mjs', 'remind.mjs']) {
     await writeFile(join(cwd, name), readmeExample(`file=${name}`, address))
   }
+  expect(await run('node --version')).toMatch(/^v20\./)
   await run(`npm init --yes\n${readmeExample('install', '')}`)
+  await writeFile(join(cwd, 'concurrent.mjs'), concurrentSends)
+  expect(await run('npx node concurrent.mjs')).toContain('50 stored')
   expect(await run(`${inlineCommand('npx vitest run')} --test-timeout=60000`)).toContain('1 passed')
   expect(await run(inlineCommand('npx node failover.mjs'))).toContain('tea\n')
   for (const _ of [1, 2]) {

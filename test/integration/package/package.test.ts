@@ -191,7 +191,7 @@ describe('the installed package', () => {
     skip(missing !== undefined, missing)
     await linkTestTools()
     await mkdir(join(project, 'shared'), { recursive: true })
-    for (const name of ['shared/vitest.config.ts', 'shared/payments.test.ts']) {
+    for (const name of ['shared/vitest.config.ts', 'shared/payments.test.ts', 'shared/seeding.test.ts']) {
       await writeFile(join(project, name), readmeExample(`file=${name}`, ''))
     }
     await writeFile(join(project, 'shared/setup.ts'), ownSetup)
@@ -199,7 +199,7 @@ describe('the installed package', () => {
     await writeFile(join(project, 'shared/own.check.ts'), ownCheck)
     const shared = await vitest('--root', join(project, 'shared'))
     expect(shared.exitCode, shared.output).toBe(0)
-    expect(shared.output).toContain('1 passed')
+    expect(shared.output).toContain('2 passed')
     const own = await vitest('--root', join(project, 'shared'), '--config', 'own.config.ts')
     expect(own.exitCode, own.output).toBe(0)
     expect(own.output).toContain('2 passed')
