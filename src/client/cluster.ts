@@ -133,8 +133,8 @@ export class Cluster {
   }
 
   /** The same cluster over connections of its own, which the caller must close. */
-  sibling(timeoutMs = this.timeoutMs): Cluster {
-    const sibling = new Cluster({ ...this.#options, timeoutMs })
+  sibling(timeoutMs = this.timeoutMs, clientId = this.clientId): Cluster {
+    const sibling = new Cluster({ ...this.#options, timeoutMs, clientId })
     for (const [nodeId, address] of this.#view.brokers) sibling.#view.brokers.set(nodeId, address)
     sibling.#view.informants.inherit(this.#view.informants)
     return sibling
@@ -415,6 +415,12 @@ export class Cluster {
     } finally {
       other.close()
     }
+  }
+
+  /** Runs `work` under the command's client id. A broker that is cut off tells only an operator's tools what it knows. */
+  async asTool<T>(work: (cluster: Cluster) => Promise<T>): Promise<T> {
+    const tool = this.sibling(this.timeoutMs, defaultClientId)
+    return await work(tool).finally(() => tool.close())
   }
 
   /** Drops the cached partition leaders. */

@@ -10,6 +10,7 @@ import { fetchShareOffsets } from './share-offsets.ts'
 
 const versionWithStates = 4
 const versionWithStableOffsets = 7
+const coordinatorRefusals: readonly number[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE]
 
 export interface GroupListing {
   readonly groupId: string
@@ -104,7 +105,7 @@ export async function describeGroup(cluster: Cluster, groupId: string): Promise<
 }
 
 /**
- * A group's offsets beside the high watermarks. It does not wait for open transactions.
+ * A group's offsets beside the high watermarks. It does not wait for open transactions. The caller retries.
  *
  * A coordinator confirms offsets by proving that it still leads. The last running node of a cluster cannot do that, because it
  * looks just like a node that is cut off. Its offsets are then returned as unconfirmed.
@@ -113,20 +114,21 @@ export async function describeOffsets(
   cluster: Cluster,
   groupId: string,
 ): Promise<{ readonly offsets: readonly GroupOffset[]; readonly isConfirmed: boolean }> {
-  let isConfirmed = true
-  const fetch = async (): Promise<readonly CommittedOffset[]> => {
-    try {
-      return await fetchCommittedOnce(cluster, groupId, { requireStable: false, mayBeStale: !isConfirmed })
-    } catch (error) {
-      // If most brokers answer, they name the next coordinator soon.
-      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.NOT_COORDINATOR)
-        isConfirmed = (await cluster.tryConfirmView([])) === undefined
-      throw error
-    }
+  const describe = async (via: Cluster, mayBeStale: boolean) => {
+    const fetch = () => fetchCommittedOnce(via, groupId, { requireStable: false, mayBeStale })
+    const { offsets } = await groupOffsets(via, groupId, await describeMembership(via, groupId), 0, fetch)
+    return { offsets, isConfirmed: !mayBeStale }
   }
-  const membership = await describeMembership(cluster, groupId)
-  const { offsets } = await groupOffsets(cluster, groupId, membership, 0, () => cluster.retrying(fetch))
-  return { offsets, isConfirmed }
+  try {
+    // This asks only once, while the calls below would look for a coordinator until the timeout.
+    await cluster.coordinatorIdOf(groupId)
+    return await describe(cluster, false)
+  } catch (error) {
+    const lacksCoordinator = error instanceof RequestRefusedError && coordinatorRefusals.includes(error.errorCode)
+    // If most brokers answer, they name the next coordinator soon, and the caller's retry finds it.
+    if (!lacksCoordinator || (await cluster.tryConfirmView([])) === undefined) throw error
+    return await cluster.asTool((tool) => describe(tool, true))
+  }
 }
 
 /** Deletes a group and its offsets. Throws `RequestRefusedError` if it has members or does not exist. */

@@ -10,7 +10,8 @@ import { confirmLeader } from '../../../src/registry/store-topic.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 function connect({ platform }: Stage, bootstrapServers: string, isPatient = true): Promise<Cluster> {
-  return Cluster.connect({ platform, bootstrapServers, timeoutMs: 30_000, isPatient })
+  const clientId = isPatient ? 'app' : undefined
+  return Cluster.connect({ platform, bootstrapServers, timeoutMs: 30_000, isPatient, clientId })
 }
 
 test.for([1, 2])(
