@@ -1,4 +1,20 @@
-/** The decisions to stop a node and to take its change back, as pure functions. */
+/**
+ * Decides when a deploy may stop a node, when the restarted node is well, and whether its change is taken back. These are pure
+ * functions of the node's health reports, and of a probe that writes and reads through the node.
+ *
+ * The simple rule is to stop a node only if its rolling check passes, that is, if the cluster is well and can do without it.
+ * But a deploy is also the way to correct a wrong setting. Say that a mistake keeps nodes 1 and 2 from replicating. Every rolling
+ * check then fails for good, and the simple rule would refuse the very deploy that cures the cluster.
+ *
+ * So each problem in a report, named by its code, is judged by a table:
+ *
+ *   - `stopRules` lists the problems that a stop does not make worse. A node with only such problems is stopped, once they have
+ *     had time to pass by themselves. Any other problem, also an unknown one of a later release, makes the deploy wait and then
+ *     refuse. In the example, node 1 reports `replicas-behind` and `below-min-isr`, so it stops after 30 s. With
+ *     `needed-by-quorum` it would never be stopped.
+ *   - `inSyncRules` lists the problems after the restart that are not the change's fault. In the example, the corrected node 1
+ *     still cannot copy from node 2. Its change is kept, because replication was broken before.
+ */
 import type { HealthCode } from '../../../node/index.ts'
 import type { HealthAnswer } from '../../connection/health-request.ts'
 
@@ -35,7 +51,7 @@ const ownFaults: readonly Code[] = [
 const needs: readonly Code[] = ['needed-by-quorum', 'needed-by-partitions', 'only-in-sync-replica', 'partitions-depend']
 
 /** A problem that lasts this long is not about to pass by itself. */
-const patienceMs = 30_000
+const settleTimeoutMs = 30_000
 /** A node without a controller has started once it has waited this long for its peers. */
 const peerWaitMs = 6000
 
@@ -50,8 +66,13 @@ function codesOf({ codes, problems }: HealthAnswer): readonly Code[] {
   return codes ?? problems.map((text) => releasedSentences.find(([words]) => text.includes(words))?.[1] ?? 'not-ready')
 }
 
-function isOutOfPatience({ waitedMs, limitMs }: Wait): boolean {
-  return waitedMs >= Math.min(patienceMs, limitMs / 2)
+function settleMsOf({ limitMs }: Wait): number {
+  return Math.min(settleTimeoutMs, limitMs / 2)
+}
+
+/** True once the problems that pass by themselves have had their time. */
+function hasSettled(wait: Wait): boolean {
+  return wait.waitedMs >= settleMsOf(wait)
 }
 
 export type Standing = 'ailing' | 'spare' | 'needed'
@@ -63,31 +84,66 @@ export function standingOf(rolling: HealthAnswer): Standing {
   return codes.some((code) => ownFaults.includes(code)) ? 'ailing' : 'spare'
 }
 
-/** A node may stop if that ends nothing that works. A code of a later release forbids it. */
+/** One row of a table: these codes are tolerated if the condition holds. */
+interface Rule<Facts> {
+  readonly when: (facts: Facts) => boolean
+  readonly tolerates: (facts: Facts) => readonly Code[]
+}
+
+function areTolerated<Facts>(codes: readonly Code[], rules: readonly Rule<Facts>[], facts: Facts): boolean {
+  const tolerated = rules.flatMap((rule) => (rule.when(facts) ? rule.tolerates(facts) : []))
+  return codes.every((code) => tolerated.includes(code))
+}
+
+const always = (): boolean => true
+
+/** The problems with which a node may be stopped, because the stop ends nothing that works now. */
+const stopRules: readonly Rule<{ readonly codes: readonly Code[]; readonly probe: ProbeResult }>[] = [
+  // The node is of no use as it is. And partitions that are below min.insync.replicas take no writes anyway.
+  { when: always, tolerates: () => [...ownFaults, 'below-min-isr'] },
+  // The probe's write has failed, so no follower can copy from this node. Waiting for a follower to take over would never end.
+  { when: ({ probe }) => probe.failedAt === 'write', tolerates: () => ['only-in-sync-replica', 'partitions-depend'] },
+  // Two nodes that both have a wrong address would otherwise wait for each other.
+  { when: ({ codes }) => codes.includes('own-address-unreachable'), tolerates: () => ['peer-unreachable'] },
+]
+
+/**
+ * The state of a node before its stop.
+ *
+ *   spare     the rolling check passes, so the node stops at once
+ *   faulty    the node has a fault of its own or fails the probe, and all problems are tolerated. It stops after `settleTimeoutMs`
+ *   serving   the node is well, and only others have problems that are tolerated. It still serves the reads of partitions that
+ *             take no writes, so the others get the deploy's whole time limit to recover before it stops
+ *   blocked   a problem is not tolerated. The deploy refuses at its time limit
+ */
+type StopState = 'spare' | 'faulty' | 'serving' | 'blocked'
+
+/** For each state, the time for which the deploy waits for another state, and what it does then. */
+const stopActions: Readonly<Record<StopState, { waitMs(wait: Wait): number; readonly action: 'stop' | 'refuse' }>> = {
+  spare: { waitMs: () => 0, action: 'stop' },
+  faulty: { waitMs: settleMsOf, action: 'stop' },
+  serving: { waitMs: ({ limitMs }) => limitMs, action: 'stop' },
+  blocked: { waitMs: ({ limitMs }) => limitMs, action: 'refuse' },
+}
+
 export function decideStop(rolling: HealthAnswer, probe: ProbeResult, wait: Wait): 'stop' | 'wait' | 'refuse' {
-  if (rolling.ok) return 'stop'
+  const { waitMs, action } = stopActions[stopStateOf(rolling, probe, wait.before)]
+  return wait.waitedMs >= waitMs(wait) ? action : 'wait'
+}
+
+function stopStateOf(rolling: HealthAnswer, probe: ProbeResult, before: HealthAnswer | undefined): StopState {
+  if (rolling.ok) return 'spare'
   const codes = [...codesOf(rolling)]
-  // A fenced node before release 0.11 says nothing about the quorum.
-  if (rolling.codes === undefined && codes.includes('fenced') && wait.before !== undefined)
-    codes.push(...codesOf(wait.before).filter((code) => code === 'needed-by-quorum'))
-  const harmless: Code[] = [...ownFaults, 'below-min-isr']
-  // No follower can copy from this node, so none would ever relieve it.
-  if (probe.failedAt === 'write') harmless.push('only-in-sync-replica', 'partitions-depend')
-  // Two nodes with wrong addresses would wait for each other.
-  if (codes.includes('own-address-unreachable')) harmless.push('peer-unreachable')
-  // A node without a fault of its own still serves the reads of such partitions, so the others get the whole time.
-  const isWell = probe.failedAt === undefined && !codes.some((code) => ownFaults.includes(code))
-  if (
-    (isWell ? wait.waitedMs >= wait.limitMs : isOutOfPatience(wait)) &&
-    codes.every((code) => harmless.includes(code))
-  )
-    return 'stop'
-  return wait.waitedMs < wait.limitMs ? 'wait' : 'refuse'
+  // A fenced node before release 0.11 says nothing about the quorum, so its report from before the fence counts.
+  if (rolling.codes === undefined && codes.includes('fenced') && before !== undefined)
+    codes.push(...codesOf(before).filter((code) => code === 'needed-by-quorum'))
+  if (!areTolerated(codes, stopRules, { codes, probe })) return 'blocked'
+  return probe.failedAt !== undefined || codes.some((code) => ownFaults.includes(code)) ? 'faulty' : 'serving'
 }
 
 /** A node that is not ready may still vote. It restarts in the end, because the missing voter may be the next to be mended. */
 export function mayMend(rolling: HealthAnswer, wait: Wait): boolean {
-  return !codesOf(rolling).includes('needed-by-quorum') || isOutOfPatience(wait)
+  return !codesOf(rolling).includes('needed-by-quorum') || hasSettled(wait)
 }
 
 /** `started`: ready, or waiting for peers that may be the next to be mended. `in-sync`: at most other nodes are behind. */
@@ -102,18 +158,38 @@ export interface Progress extends Wait {
   readonly probeBefore?: ProbeResult | undefined
 }
 
-export function hasReached(goal: Goal, progress: Progress): boolean {
-  const { report, upMs, before, probeBefore } = progress
-  if (report.ok) return true
-  if (goal !== 'in-sync') return goal === 'started' && upMs >= Math.min(peerWaitMs, progress.limitMs / 2)
-  // The change is not to blame for problems that the node had before.
-  const excused = [...needs, 'below-min-isr', ...(before && isOutOfPatience(progress) ? codesOf(before) : [])]
+/** The problems with which a restarted node counts as in sync, because its change is not to blame for them. */
+const inSyncRules: readonly Rule<Progress>[] = [
+  // These say that other nodes are behind.
+  { when: always, tolerates: () => [...needs, 'below-min-isr'] },
+  // The node had these problems before the change, and the restart has not cured them.
+  { when: hasSettled, tolerates: codesBefore },
   // A fenced broker has left its ISRs, which a node before release 0.11 does not say.
-  if (excused.includes('fenced')) excused.push('replicas-behind')
-  // Replication was broken already, so the node may now follow a leader that is the next to be mended.
-  const wasBroken = probeBefore?.failedAt === 'write' || before?.codes?.includes('below-min-isr') === true
-  if (wasBroken && isOutOfPatience(progress)) excused.push('replicas-behind')
-  return codesOf(report).every((code) => excused.includes(code))
+  {
+    when: (progress) => hasSettled(progress) && codesBefore(progress).includes('fenced'),
+    tolerates: () => ['replicas-behind'],
+  },
+  // Replication was broken already, so the node may now follow a leader that still has the wrong setting.
+  { when: (progress) => hasSettled(progress) && wasReplicationBroken(progress), tolerates: () => ['replicas-behind'] },
+]
+
+/** For each goal, whether a node has reached it although its report has problems. */
+const goalRules: Readonly<Record<Goal, (progress: Progress) => boolean>> = {
+  started: ({ upMs, limitMs }) => upMs >= Math.min(peerWaitMs, limitMs / 2),
+  ready: () => false,
+  'in-sync': (progress) => areTolerated(codesOf(progress.report), inSyncRules, progress),
+}
+
+export function hasReached(goal: Goal, progress: Progress): boolean {
+  return progress.report.ok || goalRules[goal](progress)
+}
+
+function codesBefore({ before }: Wait): readonly Code[] {
+  return before === undefined ? [] : codesOf(before)
+}
+
+function wasReplicationBroken({ probeBefore, before }: Progress): boolean {
+  return probeBefore?.failedAt === 'write' || before?.codes?.includes('below-min-isr') === true
 }
 
 /** True if the probe fails at a step that it passed before. */
