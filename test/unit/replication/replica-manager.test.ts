@@ -569,7 +569,7 @@ test('ReplicaManager.fetch() tells a reader from where its log is another one', 
   }
   expect((await ask(0, 5)).divergingEpoch).toEqual({ epoch: 0, endOffset: 4 }) // its epoch ended before
   expect((await ask(1, 3)).divergingEpoch).toEqual({ epoch: 0, endOffset: 4 }) // its epoch was never here
-  expect((await ask(3, 0)).outcome).toEqual({ ok: false, reason: 'offset-out-of-range' }) // newer than all that is here
+  expect((await ask(3, 0)).outcome).toEqual({ ok: false, reason: 'offset-out-of-range', isBeyondEnd: true }) // newer than all that is here
   expect(await ask(0, 0)).toMatchObject({ outcome: { ok: true } })
   expect((await ask(0, 0)).divergingEpoch).toBeUndefined()
 })
