@@ -157,12 +157,15 @@ export class Dispatcher implements RequestHandler {
   openForwarded(connection: ConnectionFacts): Forward {
     const session = new Session(connection)
     connection.loop.meter = session.requestMeter
-    return (frame, { principal, isLibrdkafka, handshake }) => {
+    return (frame, { principal, isLibrdkafka, handshake, loginLeftMs }) => {
       // The authorizer knows a principal by its identity, and each request brings a clone.
       if (principal.name !== session.principal.name || principal.type !== session.principal.type)
         session.principal = principal
       session.isLibrdkafka = isLibrdkafka
       session.handshake = handshake
+      const { clock } = this.#services.platform
+      const endMs = loginLeftMs === undefined ? undefined : clock.monotonic() + loginLeftMs
+      session.loginLeftMs = endMs === undefined ? undefined : () => Math.max(0, endMs - clock.monotonic())
       return this.#handle(frame, session)
     }
   }
@@ -293,7 +296,7 @@ function forwardFrom(session: Session, frame: Buffer, forward: Forward): Answer 
     if (!(error instanceof MalformedRequestError)) throw error
   }
   const { principal, isLibrdkafka, handshake } = session
-  return forward(frame, { principal, isLibrdkafka, handshake })
+  return forward(frame, { principal, isLibrdkafka, handshake, loginLeftMs: session.loginLeftMs?.() })
 }
 
 function encode(served: ServedApi, header: RequestHeader, reply: Reply<MessageInput<ApiMessage>>): Answer {

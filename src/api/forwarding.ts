@@ -11,7 +11,10 @@ export const dataApiKeys: ReadonlySet<number> = new Set([
 ])
 
 /** The state of a connection that a forwarded request depends on. */
-export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka' | 'handshake'>
+export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka' | 'handshake'> & {
+  /** At the time of the request. Threads have no common clock. Undefined if the connection has no login. */
+  readonly loginLeftMs?: number | undefined
+}
 
 /** Has one connection's requests answered on the thread of the coordinators. */
 export type Forward = (frame: Buffer, client: ForwardedClient) => Answer | Promise<Answer>

@@ -12,6 +12,11 @@ export class Session {
   readonly requestMeter = new RequestMeter()
   /** Set from the client certificate or the login, before any request reaches a handler. */
   principal: Principal = anonymous
+  /**
+   * Returns the time until the login ends, which is 0 once it has ended. A request that has waited must hand out no record
+   * after that. Undefined if the connection has no login.
+   */
+  loginLeftMs: (() => number) | undefined
   /** Monotonic time. Until then, answers report a throttle time and mute the connection. */
   throttledUntilMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the last response to a fetch. */

@@ -1,7 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { isIP } from 'node:net'
-import { isFromOtherSite } from '../network/index.ts'
+import { hostNameOf, isForeignName, isFromOtherSite } from '../network/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { type Reply, textReply } from './route.ts'
@@ -95,9 +94,9 @@ export class Guard {
   }
 
   /** Stops DNS rebinding: a page can point its own name at this port, but the browser then sends that name. */
-  #checkHost({ host = '' }: IncomingHttpHeaders): Reply | undefined {
-    const name = URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, '') ?? ''
-    if (isIP(name) !== 0 || /(?:^|\.)localhost$/.test(name)) return undefined
+  #checkHost(headers: IncomingHttpHeaders): Reply | undefined {
+    const name = hostNameOf(headers)
+    if (!isForeignName(name)) return undefined
     if (name !== '' && name === this.#options.host.toLowerCase()) return undefined
     return textReply(403, `Host ${name}: without http.password, expected localhost, an IP address or http.host`)
   }

@@ -17,6 +17,8 @@ import { DroppedReply, type Reply, type Route, textReply, wrongMethod } from './
 export const metricsPath = '/metrics'
 
 const idleTimeoutMs = 30_000
+/** Only a client that sends requests without waiting for responses can exceed it. Each response waits in memory. */
+export const maxUnansweredRequests = 32
 const metricsKind: WorkKind = { name: 'metrics' }
 const consoleKind: WorkKind = { name: 'console' }
 
@@ -117,11 +119,23 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     return await loaded.answer(request)
   }
 
+  const unansweredCounts = new WeakMap<object, number>()
   server.on('request', async (request, response) => {
+    const { socket } = request
     const gone = new AbortController()
-    response.once('close', () => gone.abort())
+    const count = (unansweredCounts.get(socket) ?? 0) + 1
+    unansweredCounts.set(socket, count)
+    response.once('close', () => {
+      unansweredCounts.set(socket, unansweredCounts.get(socket)! - 1)
+      gone.abort()
+    })
     try {
-      await send(response, await dispatch(request, gone.signal))
+      if (count > maxUnansweredRequests)
+        await send(
+          response,
+          textReply(429, `A connection may have at most ${maxUnansweredRequests} unanswered requests`),
+        )
+      else await send(response, await dispatch(request, gone.signal))
     } catch (error) {
       if (error instanceof DroppedReply || (gone.signal.aborted && !response.errored)) return
       logger.error({ url: guard.unwrap(request.url ?? '').path, error }, 'http request failed')

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
+import { isIP } from 'node:net'
 
 /** Following a link is allowed. Browsers send Sec-Fetch-Site only to HTTPS and loopback, so Origin is the fallback. */
 export function isFromOtherSite({
@@ -10,4 +11,17 @@ export function isFromOtherSite({
   if (site === 'same-origin') return false
   if (origin !== undefined) return URL.parse(origin)?.host !== host
   return site !== undefined && site !== 'none' && destination !== 'document'
+}
+
+/** The name in a Host header, in lower case and without the brackets of IPv6. Empty if it is invalid. */
+export function hostNameOf({ host = '' }: IncomingHttpHeaders): string {
+  return URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, '') ?? ''
+}
+
+/**
+ * True if a page could have pointed this name at our port (DNS rebinding). The browser then takes the port for the page's own
+ * site, and only the name in the Host header tells.
+ */
+export function isForeignName(name: string): boolean {
+  return isIP(name) === 0 && !/(?:^|\.)localhost$/.test(name)
 }

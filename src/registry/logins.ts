@@ -41,6 +41,10 @@ export class Logins {
     this.#hashKey = host.platform.random.bytes(32)
   }
 
+  get needsLogin(): boolean {
+    return this.#credentials.needsLogin
+  }
+
   /** Throws `RegistryError`. */
   async principalOf(authorization: string | undefined, socket: Socket): Promise<Principal> {
     const { needsLogin } = this.#credentials

@@ -1,14 +1,21 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
-import { deferred } from '../base/index.ts'
-import { isFromOtherSite, type LoopClient, limitConnections, type WorkKind } from '../network/index.ts'
+import { deferred, isLoopback } from '../base/index.ts'
+import {
+  hostNameOf,
+  isForeignName,
+  isFromOtherSite,
+  type LoopClient,
+  limitConnections,
+  type WorkKind,
+} from '../network/index.ts'
 import type { RegistryRequest, SchemaRegistryHost } from '../node/index.ts'
 import type { Socket, Timer } from '../platform/index.ts'
 import { schemaLimits } from '../schemas/index.ts'
 import { Access } from './access.ts'
 import { auditedChange } from './audited-change.ts'
 import { type Call, type Handler, parseBody, Query, TextBody } from './call.ts'
-import { RegistryError } from './errors.ts'
+import { quoted, RegistryError } from './errors.ts'
 import { Logins } from './logins.ts'
 import type { RegistryProbe } from './probe.ts'
 import { routeOf } from './routes.ts'
@@ -162,6 +169,10 @@ export class RegistryServer {
   async #call(request: IncomingMessage, stream: SocketStream, client: LoopClient): Promise<unknown> {
     const { headers, url = '', method = '' } = request
     if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
+    if (headers.origin !== undefined && this.#isOpenOnLoopback && isForeignName(hostNameOf(headers))) {
+      const expected = 'without logins, a browser must use localhost or an IP address'
+      throw new RegistryError('forbidden', `Host ${quoted(hostNameOf(headers))}: ${expected}`)
+    }
     if (this.#running.size >= maxRunningRequests || this.#unsent.get(stream)!.size > maxUnsentPerConnection)
       throw busy()
     await client.turn()
@@ -184,6 +195,15 @@ export class RegistryServer {
     } finally {
       this.#heldBytes -= bytes.length
     }
+  }
+
+  /**
+   * True if only this machine can connect, and nobody logs in. A page in a developer's browser must then not get in. Programs
+   * send no Origin, so they may use any name, such as host.docker.internal.
+   */
+  get #isOpenOnLoopback(): boolean {
+    const listeners = this.#host.config.schemaRegistryListeners
+    return !this.#logins.needsLogin && listeners.every(({ scheme, host }) => scheme === 'http' && isLoopback(host))
   }
 
   #route({ method, url, body, principal, remoteAddress, clientId, by = principal.name }: RegistryRequest): {

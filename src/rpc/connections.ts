@@ -23,6 +23,8 @@ export interface ConnectionOptions {
 
 /** Time limit for a caller's first bytes, and separately for its TLS handshake. */
 const greetingTimeoutMs = 10_000
+/** Connections that have not been admitted: those in their TLS handshake or login, and those that are told their refusal. */
+export const maxPendingConnections = 128
 /** The first byte of a TLS handshake. */
 const tlsHandshake = 0x16
 /** The first byte of HTTP/2. */
@@ -44,6 +46,8 @@ export class Connections {
   readonly #options: ConnectionOptions
   readonly #servers: Server[] = []
   readonly #open = new Set<Socket>()
+  /** The sockets of `maxPendingConnections`, oldest first, by the caller's address and port. */
+  readonly #pending = new Map<string, Socket>()
   /** Set by `listen` if there is TLS. */
   #acceptTls: AcceptTls | undefined
 
@@ -111,6 +115,7 @@ export class Connections {
     this.#open.add(socket)
     socket.on('close', () => this.#open.delete(socket))
     socket.on('error', () => undefined) // 'close' follows
+    this.#addPending(socket, remote)
     const timer = nativeTimers.setTimeout(() => socket.destroy(), greetingTimeoutMs)
     socket.once('close', () => nativeTimers.clearTimeout(timer))
     socket.once('readable', () => {
@@ -138,6 +143,18 @@ export class Connections {
         socket.destroy()
       }
     })
+  }
+
+  /** At the limit, the address with the most connections loses its oldest. Refusing the newest would let a flood keep nodes out. */
+  #addPending(socket: Socket, remote: string): void {
+    this.#pending.set(remote, socket)
+    socket.once('close', () => this.#pending.get(remote) === socket && this.#pending.delete(remote))
+    if (this.#pending.size <= maxPendingConnections) return
+    const byAddress = [...Map.groupBy(this.#pending, ([, each]) => each.remoteAddress).values()]
+    const [oldest, closing] = byAddress.reduce((most, each) => (each.length > most.length ? each : most))[0]!
+    this.#pending.delete(oldest)
+    closing.destroy()
+    this.#options.onRefused(oldest, `More than ${maxPendingConnections} connections have not finished their login`)
   }
 
   #shakeHands(socket: Socket, identity: TlsIdentity, remote: string): void {
@@ -170,7 +187,7 @@ export class Connections {
   #admitWithoutLogin(socket: Socket, remote: string, certificate: X509Certificate | undefined): void {
     const verdict = this.#options.guard?.admitWithoutLogin(certificate) ?? { kind: 'admitted' }
     if (verdict.kind === 'rejected') this.#refuse(socket, remote, verdict.reason)
-    else this.#admit(socket, verdict)
+    else this.#admit(socket, remote, verdict)
   }
 
   /** Never rejects. The guard logs a wrong login itself. */
@@ -187,7 +204,7 @@ export class Connections {
       if (outcome.kind === 'rejected') return endLogin(socket, outcome.reason)
       socket.write(encodeFrame('A', outcome.reply), (error) => {
         // HTTP/2 takes over the socket's handle, which must have no write pending.
-        if (!error && !socket.destroyed) this.#admit(socket, outcome)
+        if (!error && !socket.destroyed) this.#admit(socket, remote, outcome)
       })
     } catch (error) {
       this.#rejectLogin(socket, remote, messageOf(error))
@@ -201,7 +218,8 @@ export class Connections {
     endLogin(socket, reason)
   }
 
-  #admit(socket: Socket, { isRevoked }: Admission): void {
+  #admit(socket: Socket, remote: string, { isRevoked }: Admission): void {
+    this.#pending.delete(remote)
     this.#options.onConnection(socket)
     if (isRevoked === undefined) return
     const poll = (): void => {

@@ -18,6 +18,8 @@ export interface AcknowledgeRequest
 export interface FetchRequest extends AcknowledgeRequest {
   readonly forgotten: readonly { readonly topicId: Uuid; readonly partitions: readonly number[] }[]
   readonly maxWaitMs: number
+  /** Asked before records are acquired. True ends the fetch without any: the client has lost its right to them. */
+  readonly isRevoked?: () => boolean
   readonly minBytes: number
   readonly maxBytes: number
   readonly maxRecords: number

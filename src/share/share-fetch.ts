@@ -47,7 +47,7 @@ export class ShareFetch implements Taker {
   }
 
   isGone(): boolean {
-    return this.#session.isClosed || this.#request.signal.aborted
+    return this.#session.isClosed || this.#request.signal.aborted || this.#request.isRevoked?.() === true
   }
 
   wake(): void {
@@ -145,6 +145,8 @@ export class ShareFetch implements Taker {
     try {
       for (const partition of ready) {
         if (this.budget.records <= 0 || this.budget.bytes <= 0) return
+        // The reads of earlier partitions may have taken long.
+        if (this.#parts.refusalOf(partition.key) !== undefined) continue
         const delivery: Delivery = { chunks: [], acquired: [] }
         const error = await partition.leader?.take(this, delivery)
         if (delivery.acquired.length > 0) {

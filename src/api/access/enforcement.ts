@@ -116,6 +116,11 @@ function refusal(request: Fields, body: Fields): Reply<never> {
   return request.acks === 0 ? closed : { body: body as never }
 }
 
+/** The time for which the client may still get records. A long poll waits no longer, and is empty if it ends later. */
+export function loginLeftMs({ session }: DataContext): number {
+  return session.loginLeftMs?.() ?? Number.POSITIVE_INFINITY
+}
+
 /** The client's permissions now. Those of the context are from the request's start, and a fetch may wait for hours. */
 export function currentPermissions({ services, session }: DataContext): Permissions {
   return services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted

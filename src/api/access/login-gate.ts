@@ -6,6 +6,9 @@
  *   checking   that message is being checked; leads to `exchange`, `open` or `closed`
  *   open       passes requests on until the session expires; SaslHandshake renews an expiring session (KIP-368)
  *   closed     final; any frame that a state does not take leads here
+ *
+ * An expiry closes nothing by itself, because a client renews its login only between requests. A request that is under way
+ * finishes: a join as usual, and a fetch without records (see `loginLeftMs` in `enforcement.ts`).
  */
 import type { Answer, CloseAnswer, Conversation } from '../../network/index.ts'
 import { pauseUnlessAborted, type Timer } from '../../platform/index.ts'
@@ -69,6 +72,14 @@ export class LoginGate implements Conversation {
     this.#authenticator = authenticator
     this.#inner = inner
     this.#deadline = this.#startDeadline()
+    session.loginLeftMs = () => this.#leftMs()
+  }
+
+  /** The login of a deleted user ends at once, although its connection stays for a moment. */
+  #leftMs(): number {
+    if (this.#state.name === 'closed') return 0
+    if (this.#expiresMs === undefined) return Number.POSITIVE_INFINITY
+    return Math.max(0, this.#expiresMs - this.#authenticator.time.clock.monotonic())
   }
 
   maxRequestBytes(): number | undefined {

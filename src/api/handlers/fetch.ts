@@ -13,7 +13,7 @@ import {
   type FetchSessionId,
 } from '../../replication/index.ts'
 import { type Quota, unrestricted } from '../../security/index.ts'
-import { currentPermissions } from '../access/enforcement.ts'
+import { currentPermissions, loginLeftMs } from '../access/enforcement.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
 import { charge, quotaOf } from '../quotas/throttling.ts'
@@ -277,8 +277,9 @@ function readPermission(request: FetchRequest, { permissions, apiVersion }: Data
   }
 }
 
-/** True if the client has lost a permission while its fetch waited. Its next fetch gets the error. */
+/** True if the client has lost a permission or its login while its fetch waited. Its next fetch gets the error. */
 function isRevoked(request: FetchRequest, read: readonly FetchPartition[], context: DataContext): boolean {
+  if (loginLeftMs(context) === 0) return true
   const permissions = currentPermissions(context)
   if (permissions === context.permissions) return false
   const mayRead = readPermission(request, { ...context, permissions })
@@ -313,12 +314,13 @@ function usesTopicIds({ apiVersion }: DataContext): boolean {
 /** `endsNow`: there is something to answer beside records, so nothing is waited for. */
 function readRequest(
   request: FetchRequest,
-  { services, connection, session, apiVersion }: DataContext,
+  context: DataContext,
   partitions: readonly FetchPartition[],
   endsNow: boolean,
   quota: Quota | undefined,
   changes?: FetchChanges,
 ) {
+  const { services, connection, session, apiVersion } = context
   // A consumer that takes the first record at once gets the same records with a shorter wait.
   const mayEndEarly = request.minBytes <= 1 && replicaOf(request, apiVersion) < 0
   const limitMs = mayEndEarly ? services.config.values.fetchIdleWaitMaxMs : Number.POSITIVE_INFINITY
@@ -328,7 +330,7 @@ function readRequest(
   }
   return {
     turnaroundMs: session.fetchTurnaroundMs,
-    maxWaitMs: endsNow ? 0 : Math.max(0, Math.min(request.maxWaitMs, limitMs)),
+    maxWaitMs: endsNow ? 0 : Math.max(0, Math.min(request.maxWaitMs, limitMs, Math.ceil(loginLeftMs(context)))),
     minBytes: Math.min(request.minBytes, quota?.burstBytes ?? request.minBytes),
     maxBytes: Math.min(request.maxBytes, services.config.values.fetchMaxBytes, quota?.burstBytes ?? request.maxBytes),
     lend: (maxBytes: number) => connection.lendResponseBytes(maxBytes),

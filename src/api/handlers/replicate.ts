@@ -1,5 +1,6 @@
 import { ErrorCode, ownApis, requestChecksum, responseChecksum } from '../../protocol/index.ts'
 import type { PushedPartition, PushStream } from '../../replication/index.ts'
+import { currentPermissions, loginLeftMs } from '../access/enforcement.ts'
 import { type DataContext, defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
 import type { Session } from '../session.ts'
@@ -32,15 +33,28 @@ export const replicate = defineApi({
     loan.giveBack()
     const { clock } = services.platform
     const receivedMs = clock.monotonic()
-    return streamOf(context, thread)
-      .request({ ...request, maxBytes: loan.bytes })
-      .then(({ partitions, release }) => ({
-        body: responseOf(ErrorCode.NONE, partitions, Math.round((clock.monotonic() - receivedMs) * 1000)),
-        release,
-      }))
+    const stream = streamOf(context, thread)
+    return stream.request({ ...request, maxBytes: loan.bytes }).then(({ partitions, release }) => {
+      const heldUs = Math.round((clock.monotonic() - receivedMs) * 1000)
+      const refusal = refusalAfterWait(partitions, context)
+      if (refusal === undefined) return { body: responseOf(ErrorCode.NONE, partitions, heldUs), release }
+      // The stream counts these records as sent, so it cannot go on. A follower answers any error with a new connection.
+      stream.close()
+      return { body: failure(refusal), release }
+    })
   },
   errorResponse: (_request, errorCode) => failure(errorCode),
 })
+
+/** The error for a follower that has lost its permission or its login while its request waited for records. */
+function refusalAfterWait(pushed: readonly PushedPartition[], context: DataContext): ErrorCode | undefined {
+  // An empty response lets the follower renew its login on this connection.
+  if (loginLeftMs(context) === 0 && pushed.some(({ chunks }) => chunks.length > 0))
+    return ErrorCode.SASL_AUTHENTICATION_FAILED
+  const permissions = currentPermissions(context)
+  const isPermitted = permissions === context.permissions || permissions.has('clusterAction', 'cluster')
+  return isPermitted ? undefined : ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+}
 
 /** The number of data threads; 0 if this broker does not push. */
 export function pushThreadCountOf({ services }: DataContext): number {

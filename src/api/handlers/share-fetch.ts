@@ -1,5 +1,6 @@
 import { apis, ErrorCode, type ShareFetchRequest, shareAcquireModes } from '../../protocol/index.ts'
 import type { PartitionAnswer, ShareStateResult } from '../../share/index.ts'
+import { currentPermissions, loginLeftMs } from '../access/enforcement.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
 import { checkShareRequest, responsesOf, resultFieldsOf } from '../groups/share-requests.ts'
@@ -65,9 +66,11 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
   const { fetchMaxBytes, fetchIdleWaitMaxMs } = services.config.values
   const quota = quotaOf('fetch', context)
   const maxBytes = Math.min(request.maxBytes, fetchMaxBytes, Math.ceil(quota?.burstBytes ?? request.maxBytes))
+  const maxWaitMs = request.minBytes <= 1 ? Math.min(request.maxWaitMs, fetchIdleWaitMaxMs) : request.maxWaitMs
   return {
     forgotten: request.forgottenTopicsData,
-    maxWaitMs: request.minBytes <= 1 ? Math.min(request.maxWaitMs, fetchIdleWaitMaxMs) : request.maxWaitMs,
+    maxWaitMs: Math.min(maxWaitMs, Math.ceil(loginLeftMs(context))),
+    isRevoked: () => isRevoked(request.groupId!, context),
     minBytes: Math.min(request.minBytes, maxBytes),
     maxBytes,
     maxRecords: request.maxRecords,
@@ -78,6 +81,14 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
     waitForMemory: () => connection.waitForResponseMemory(),
     admit: quota && ((sizeBytes: number) => charge(quota, sizeBytes, context)),
   }
+}
+
+/** True if the client has lost its login or its permission on the group. Its next request gets the error. */
+function isRevoked(groupId: string, context: RequestContext): boolean {
+  const permissions = currentPermissions(context)
+  return (
+    loginLeftMs(context) === 0 || (permissions !== context.permissions && !permissions.has('read', 'group', groupId))
+  )
 }
 
 function fieldsOf(

@@ -18,6 +18,7 @@ interface Encoding {
 /**
  * Encodes the elements of a `longArray` over several turns of the event loop, and keeps only their bytes. An item for which
  * `elementOf` returns undefined is left out. `encoding` is needed unless all versions are flexible and have all of `fields`.
+ * If `elementOf` can be slow, `isSpent` ends a turn early. It is asked after each item.
  */
 export async function encodeArray<F extends Fields, T>(
   fields: F,
@@ -25,6 +26,7 @@ export async function encodeArray<F extends Fields, T>(
   elementOf: (item: T) => InputOf<F> | undefined,
   nextTurn: () => Promise<void>,
   encoding: Encoding = { version: 0, isFlexible: true },
+  isSpent?: () => boolean,
 ): Promise<EncodedArray> {
   const codec = codecOf(fields, encoding)
   const chunks: Uint8Array[] = []
@@ -37,7 +39,7 @@ export async function encodeArray<F extends Fields, T>(
       codec.write(writer, element)
       count++
     }
-    if (++seenCount % itemsPerTurn > 0 && writer.size < bytesPerTurn) continue
+    if (++seenCount % itemsPerTurn > 0 && writer.size < bytesPerTurn && isSpent?.() !== true) continue
     chunks.push(...writer.finish())
     writer = new Writer(writer.size + 256)
     await nextTurn()

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis } from '../../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
 import { producerOf } from '../../../../src/transaction/index.ts'
 import { harness } from '../harness.ts'
 
@@ -18,4 +18,24 @@ test('ListTransactions filters thousands of ids by the age of their transaction'
   }
   expect(await listed(-1)).toHaveLength(5000)
   expect(await listed(4999)).toEqual([{ transactionalId: 'id-0', producerId: 0, transactionState: 'Ongoing' }])
+})
+
+test.each([
+  ['payments-.*', 10, ['payments-xxxxxxxxxx'], ErrorCode.NONE],
+  ['payments-.*', 32_000, ['payments-'.padEnd(32_009, 'x')], ErrorCode.NONE],
+  ['(?i)ZAHLUNG-Ü|[\\p{L}-]{1,64}', 10, ['payments-xxxxxxxxxx'], ErrorCode.NONE],
+  ['(.?){999}'.repeat(100), 10, [], ErrorCode.INVALID_REGULAR_EXPRESSION],
+  ['(.?){999}', 32_000, [], ErrorCode.INVALID_REGULAR_EXPRESSION],
+])('ListTransactions bounds the cost of pattern %#', async (transactionalIdPattern, length, ids, errorCode) => {
+  const { ask, services } = harness()
+  const producer = producerOf({ producerId: 1, producerEpoch: 0 })
+  const transactions = [{ transactionalId: `payments-${'x'.repeat(length)}`, state: 'Ongoing', producer, startMs: 0 }]
+  Object.assign(services.transactions, { list: async () => ({ ok: true, value: { transactions, nowMs: 5000 } }) })
+  const response = await ask(apis.ListTransactions, 2, {
+    stateFilters: [],
+    producerIdFilters: [],
+    transactionalIdPattern,
+  })
+  expect(response.errorCode).toBe(errorCode)
+  expect(response.transactionStates.map(({ transactionalId }) => transactionalId)).toEqual(ids)
 })
