@@ -1,6 +1,6 @@
 import type { Interceptor } from '../api/index.ts'
 import type { BrokerId, Uuid } from '../base/index.ts'
-import type { ParsedConfig } from '../config/index.ts'
+import type { ParsedConfig, TopicConfig } from '../config/index.ts'
 import type {
   Admin,
   Coordination,
@@ -122,6 +122,8 @@ export interface NodeView {
   readonly clientChecks: ClientChecks | undefined
   /** Undefined if the registry is off. */
   readonly schemaRegistry: Pick<SchemaRegistry, 'request'> | undefined
+  /** The settings in force for a topic. Undefined while `image` is. */
+  topicConfig(topic: string): TopicConfig | undefined
   health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport>
   /** The voters that this node cannot connect to, each with the reason. */
   unreachedVoters(): Promise<readonly string[]>

@@ -1,5 +1,11 @@
 import { assert, type BrokerId, deferred, messageOf, type Uuid } from '../base/index.ts'
-import { DynamicConfig, namesOnlyItself, type ParsedConfig, schemaRegistryListenerName } from '../config/index.ts'
+import {
+  DynamicConfig,
+  namesOnlyItself,
+  type ParsedConfig,
+  schemaRegistryListenerName,
+  type TopicConfig,
+} from '../config/index.ts'
 import type { StartingIdentity } from '../control-plane/index.ts'
 import {
   type Admin,
@@ -237,6 +243,10 @@ class Node implements RunningNode {
 
   get image(): MetadataImage | undefined {
     return this.#coordination?.image
+  }
+
+  topicConfig(topic: string): TopicConfig | undefined {
+    return this.image && topicConfigAt(this.#dynamicConfig, topic, this.image)
   }
 
   get restrictsClients(): boolean {

@@ -28,6 +28,7 @@ export function clusterView(cluster: LocalCluster): NodeView {
     get schemaRegistry() {
       return current().schemaRegistry
     },
+    topicConfig: (topic) => current().topicConfig(topic),
     unreachedVoters: () => current().unreachedVoters(),
     health: async (check, options) => {
       if (cluster.isServing) return await current().health(check, options)

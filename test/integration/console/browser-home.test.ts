@@ -98,6 +98,34 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await Promise.all([inspecting, until(() => load().then(() => isInspected), 'the page is inspected', 180_000, 500)])
   })
 
+  test('the list of topics shows retention and compaction, and a cause counts internal partitions apart', async () => {
+    await using own = await startBroker({
+      config: { 'log.retention.hours': 36 },
+      topics: [
+        'orders',
+        { name: 'ledger', configs: { 'retention.ms': -1 } },
+        { name: 'users', configs: { 'cleanup.policy': 'compact' } },
+        { name: 'visits', configs: { 'cleanup.policy': 'compact,delete', 'retention.bytes': 2 ** 30 } },
+      ],
+    })
+    const ownUrl = await own.console()
+    await page.goto(`${ownUrl}#/topics`)
+    await shows(
+      /ledger In sync Unlimited .*orders In sync 1.5 d .*users In sync Compacted 1 .*Compacted, 1.5 d, 1 GiB per partition/,
+    )
+    const topics = ['orders', '__consumer_offsets'].map((name, index) => ({
+      name,
+      partitions: [0, 1, 2].slice(index),
+      offline: 0,
+    }))
+    const json = [{ summary: 'Node 2 is down', advice: [], isCritical: false, topics }]
+    await page.route('**/api/trouble', (route) => route.fulfill({ json }))
+    onTestFinished(() => page.unrouteAll())
+    await page.goto(ownUrl)
+    await shows('Affected partitions: 3 of your topics, and 2 internal')
+    await page.goto(url)
+  })
+
   test('a check that fails is not shown as health', async () => {
     await page.route('**/api/disks', (route) => route.fulfill({ status: 503, body: hostile }))
     onTestFinished(() => page.unrouteAll())
@@ -231,6 +259,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
       await link('shipping').click()
       await shows(/has not moved in orders-0 for at least \d+ s, .* stuck on offset 7/)
       await expect.poll(() => stretches.count(), patiently).toBe(2)
+      await shows('Grey: not recorded, because this page was not open')
       await inspect('stuck-group')
     } finally {
       release.resolve()

@@ -1,7 +1,8 @@
 import { isUnderReplicated } from '../../../base/index.ts'
 import { describeTopic, type TopicDescription } from '../../../client/index.ts'
-import { isInternalTopic } from '../../../config/index.ts'
+import { isInternalTopic, type TopicConfig } from '../../../config/index.ts'
 import { type MetadataImage, noLeader, type TopicImage } from '../../../metadata/index.ts'
+import type { NodeView } from '../../../node/index.ts'
 import type { CallContext } from './call.ts'
 import { isTooSoon, type Reading, rateBetween } from './history.ts'
 import { imageOf, topicNamed } from './image.ts'
@@ -49,16 +50,25 @@ interface Usage {
   readonly rate: number | null
 }
 
-const rowOrders: Readonly<Record<string, (row: TopicRow) => SortValue>> = {
+const rowOrders: Readonly<Record<string, (row: TopicRow, node: NodeView) => SortValue>> = {
   name: ({ name }) => name,
   // The worst come first.
   state: ({ offline, underReplicated }) => -(offline * 2 ** 20 + underReplicated),
   partitions: ({ partitions }) => partitions,
   replicas: ({ replicationFactor }) => replicationFactor,
+  retention: ({ name }, node) => retentionOf(node.topicConfig(name)!).maxMs ?? Number.MAX_SAFE_INTEGER,
 }
 const usageOrders = ['messages', 'bytes', 'rate'] as const
 
-interface TopicList extends Page<TopicRow> {
+/** What removes a topic's records. A limit is null if there is none. */
+interface Retention {
+  readonly isCompacted: boolean
+  readonly maxMs: number | null
+  /** Of each partition. */
+  readonly maxBytes: number | null
+}
+
+interface TopicList extends Page<TopicRow & { readonly retention: Retention }> {
   /** Of the rows of this page. Present only if the list is sorted by usage, which takes measuring every topic. */
   readonly usage?: readonly Usage[]
 }
@@ -71,13 +81,25 @@ export async function topics(input: Input, context: CallContext): Promise<TopicL
     ({ name, isInternal }) => matches(name) && (!isInternal || input.flag('internal')),
   )
   const figure = usageOrders.find((each) => each === sort)
-  if (figure === undefined) return pageOf(sortedBy(shown, rowOrders[sort]!, isDescending), input)
+  const withRetention = (page: Page<TopicRow>) => ({
+    ...page,
+    rows: page.rows.map((row) => ({ ...row, retention: retentionOf(context.node.topicConfig(row.name)!) })),
+  })
+  if (figure === undefined) {
+    const sorted = sortedBy(shown, (row) => rowOrders[sort]!(row, context.node), isDescending)
+    return withRetention(pageOf(sorted, input))
+  }
   const byName = new Map((await usageOf(shown, input, context)).map((each) => [each.name, each]))
   const page = pageOf(
     sortedBy(shown, ({ name }) => byName.get(name)?.[figure], isDescending),
     input,
   )
-  return { ...page, usage: page.rows.flatMap(({ name }) => byName.get(name) ?? []) }
+  return { ...withRetention(page), usage: page.rows.flatMap(({ name }) => byName.get(name) ?? []) }
+}
+
+function retentionOf({ cleanupPolicy, retentionMs, retentionBytes }: TopicConfig): Retention {
+  const limit = (value: number) => (cleanupPolicy.delete && value >= 0 && Number.isFinite(value) ? value : null)
+  return { isCompacted: cleanupPolicy.compact, maxMs: limit(retentionMs), maxBytes: limit(retentionBytes) }
 }
 
 /** The usage of the topics of a page. This is a call of its own, so that a slow broker does not delay the list. */

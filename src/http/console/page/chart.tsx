@@ -38,9 +38,23 @@ function stretchesOf(samples: readonly Sample[]): Sample[][] {
   return stretches
 }
 
+/** The times in which no series has samples, because no page was open to ask for them. */
+function gapsOf(series: readonly Series[]): (readonly [start: number, end: number])[] {
+  const stretches = series.flatMap(({ samples }) => stretchesOf(samples)).sort((a, b) => a[0]![0] - b[0]![0])
+  const gaps: [number, number][] = []
+  let end: number | undefined
+  for (const stretch of stretches) {
+    // The series of one chart are sampled a moment apart.
+    if (end !== undefined && stretch[0]![0] - end > 1000) gaps.push([end, stretch[0]![0]])
+    end = Math.max(end ?? 0, stretch.at(-1)![0])
+  }
+  return gaps
+}
+
 function Lines({ series, scale, format }: { series: readonly Series[]; scale: Scale; format(value: number): string }) {
   const { start, end, peak } = scale
   const drawn = series.filter(({ samples }) => samples.length > 0)
+  const xOf = (time: number) => (100 * (time - start)) / (end - start || 1)
   const describe = ({ name, samples }: Series) => {
     const [first, last] = [samples[0]!, samples.at(-1)!].map(
       ([time, value]) => `${format(value)} at ${clockText(time)}`,
@@ -55,13 +69,15 @@ function Lines({ series, scale, format }: { series: readonly Series[]; scale: Sc
       role="img"
       aria-label={drawn.map(describe).join('. ')}
     >
+      {gapsOf(drawn).map(([from, to]) => (
+        <rect key={from} class="gap" x={xOf(from)} width={xOf(to) - xOf(from)} height={100}>
+          <title>{`Not recorded from ${clockText(from)} to ${clockText(to)}`}</title>
+        </rect>
+      ))}
       {drawn.map((each) => (
         <g key={each.name} class={each.tone ?? seriesTones[series.indexOf(each)]}>
           {stretchesOf(each.samples).map((stretch) => {
-            const points = stretch.map(([time, value]) => [
-              (100 * (time - start)) / (end - start || 1),
-              100 - (100 * value) / peak,
-            ])
+            const points = stretch.map(([time, value]) => [xOf(time), 100 - (100 * value) / peak])
             // The only sample of a chart is drawn as a level line, and a single one between gaps as a dot.
             if (points.length === 1) points.push(start === end ? [100, points[0]![1]!] : points[0]!)
             return (
@@ -119,6 +135,7 @@ export function Chart({
             <span>{clockText(scale.start)}</span>
             <span>{clockText(scale.end)}</span>
           </div>
+          {gapsOf(series).length > 0 && <p class="muted note">Grey: not recorded, because this page was not open.</p>}
         </>
       )}
     </figure>

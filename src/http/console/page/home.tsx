@@ -12,6 +12,8 @@ import { Table } from './table.tsx'
 import { Trouble } from './trouble.tsx'
 
 const maxRows = 5
+const budgetHelp =
+  'Groups, offsets, producers, transactions, ACLs, schemas and topics stay in memory. At the limit, the node refuses new ones.'
 const inTurn = { takesTurns: true }
 
 /** Each part loads and fails on its own, so the screen shows what it can while the cluster is unwell. */
@@ -147,7 +149,9 @@ function Figures({ brokers, states, budgetRatio, diskBytes, ...home }: FiguresPr
           <>
             {sizeText(home.residentBytes)}
             {budgetRatio !== null && (
-              <small class={budgetRatio >= 1 ? 'bad' : undefined}>Budget: {Math.floor(100 * budgetRatio)}% used</small>
+              <small class={budgetRatio >= 1 ? 'bad' : undefined} title={budgetHelp}>
+                Groups, producers and topics use {Math.floor(100 * budgetRatio)}% of their limit
+              </small>
             )}
           </>
         ),

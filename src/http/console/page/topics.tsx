@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Answers, call, useAction, usePolled } from './calls.ts'
-import { numberText, rateText, sizeText } from './format.ts'
+import { inUnits, numberText, rateText, sizeText } from './format.ts'
 import { Action, Badge, Check, Dialog, Field, Form, Heading, Loaded, Problem } from './parts.tsx'
 import { PagedTable, pagedQuery } from './table.tsx'
 
@@ -54,6 +54,7 @@ export function TopicsScreen({ params }: { params: Params }) {
                 cell: ({ name }) => <a href={link('messages', { topic: name })}>{name}</a>,
               },
               { title: 'State', sort: 'state', cell: topicState },
+              { title: 'Retention', sort: 'retention', class: 'wrap minor', cell: retentionText },
               {
                 title: 'Partitions',
                 sort: 'partitions',
@@ -86,6 +87,16 @@ function topicState({ offline, underReplicated }: Answers['topics']['rows'][numb
   if (offline > 0) return <Badge tone="bad">{numberText(offline)} offline</Badge>
   if (underReplicated > 0) return <Badge tone="warn">{numberText(underReplicated)} out of sync</Badge>
   return <Badge tone="good">In sync</Badge>
+}
+
+/** `7 d`, `Compacted`, or `Compacted, 7 d, 1 GiB per partition` */
+function retentionText({ retention: { isCompacted, maxMs, maxBytes } }: Answers['topics']['rows'][number]): string {
+  const rules = [
+    isCompacted && 'Compacted',
+    maxMs !== null && (inUnits('retention.ms', String(maxMs)) ?? `${maxMs} ms`),
+    maxBytes !== null && `${sizeText(maxBytes)} per partition`,
+  ]
+  return rules.filter(Boolean).join(', ') || 'Unlimited'
 }
 
 function NewTopic({ onClose }: { onClose(): void }) {

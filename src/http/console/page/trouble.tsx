@@ -1,9 +1,11 @@
 import type { Cause } from '../../../client/index.ts'
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
-import { briefList, counted } from './format.ts'
+import { briefList, counted, numberText } from './format.ts'
 import { Prose } from './parts.tsx'
 import { Table } from './table.tsx'
+
+const internalTopics = ['__consumer_offsets', '__transaction_state', '__share_group_state']
 
 /** A card for each cause, with what to do. Those that make clients fail come first. */
 export function Trouble({ causes }: { causes: readonly Cause[] }) {
@@ -13,6 +15,7 @@ export function Trouble({ causes }: { causes: readonly Cause[] }) {
         // The title stays while the counts change, so an open list stays open.
         <article key={summary.split(':')[0]} class={`card padded stack cause ${isCritical ? 'critical' : ''}`}>
           <h2>{summary}</h2>
+          <InternalShare topics={topics} />
           <ul>
             {advice.map((text) => (
               <li key={text}>
@@ -50,5 +53,17 @@ export function Trouble({ causes }: { causes: readonly Cause[] }) {
         </article>
       ))}
     </>
+  )
+}
+
+/** A cause counts the partitions of all topics, while the tiles below it count the internal ones apart. */
+function InternalShare({ topics }: Pick<Cause, 'topics'>) {
+  const countOf = (some: Cause['topics']) => some.reduce((sum, { partitions }) => sum + partitions.length, 0)
+  const internal = countOf(topics.filter(({ name }) => internalTopics.includes(name)))
+  if (internal === 0) return null
+  return (
+    <p class="muted">
+      Affected partitions: {numberText(countOf(topics) - internal)} of your topics, and {numberText(internal)} internal.
+    </p>
   )
 }
