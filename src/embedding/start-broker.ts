@@ -17,6 +17,7 @@ import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
 import { createManualPlatform } from './manual-platform.ts'
 import { checkNode, checkOptions, checkProtocol, optionError, shown, warnOfDataThreads } from './option-checks.ts'
+import { RequestHold } from './request-hold.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -60,7 +61,10 @@ export async function openBroker(
     options.security &&
     (await planSecurity(options.security, config, { isCluster: false, hasSchemaRegistry: registryPort !== undefined }))
   const inMemory = storage === 'memory'
-  const { platform, time, clock } = timeOf(options.clock, platformOf(inMemory))
+  const real = platformOf(inMemory)
+  const faults = new FaultInjector()
+  const hold = new RequestHold(faults, real.timers)
+  const { platform, time, clock } = timeOf(options.clock, real, hold)
   const givenPath = inMemory ? '/memory' : resolve(storage)
   // Validate before creating the folder, so that a refused start leaves nothing behind.
   const settings = (logDir: string) =>
@@ -86,10 +90,9 @@ export async function openBroker(
   const removeFolder = async () => await temporary?.remove()
   try {
     const parsed = settings(dataPath)
-    const faults = new FaultInjector()
     const brokers: ObservedBroker[] = []
     const observation = new Observation({ brokers: () => brokers, platform })
-    const fetches = new ConsumerFetches(faults, observation.onChange)
+    const fetches = new ConsumerFetches(hold, observation.onChange)
     let resets!: Resets
     const { dataThreads, managers } = threadHook()(platform, {
       time,
@@ -174,6 +177,7 @@ const anyDistance = String(2n ** 63n - 1n)
 function timeOf(
   option: ManualClockOption | undefined,
   real: Platform,
+  hold: RequestHold,
 ): {
   readonly platform: Platform
   readonly time?: NodeTime
@@ -185,7 +189,7 @@ function timeOf(
   const clock: BrokerClock = {
     now: () => still.clock.now(),
     advance: async (ms) => {
-      if (Number.isFinite(ms) && ms >= 0) return await advance(ms)
+      if (Number.isFinite(ms) && ms >= 0) return await hold.during(advance(ms))
       throw optionError(`advance: ${shown(ms)} ms: expected 0 or more`)
     },
   }

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { connect } from '../../../src/client.ts'
+import { startBroker } from '../../../src/index.ts'
+import { until } from '../../support/condition.ts'
+
+test('clock.advance ends beside clients that never pause, and they lose no record', async () => {
+  await using broker = await startBroker({
+    clock: 'manual',
+    topics: [{ name: 'orders', configs: { 'retention.ms': -1 } }],
+  })
+  await using kafka = await connect({ bootstrapServers: broker.bootstrapServers })
+  const seen = new Set<number>()
+  const options = { group: 'billing', topics: 'orders', from: 'earliest', onError: () => undefined } as const
+  await kafka.consume(options, (record) => seen.add(record.json()))
+  let sentCount = 0
+  let isSending = true
+  const sending = (async () => {
+    while (isSending) await kafka.send('orders', { value: sentCount++ })
+  })()
+  await until(() => seen.size > 0, 'the first record is handled')
+
+  const startMs = broker.clock.now()
+  await broker.clock.advance(8 * 24 * 3600_000)
+  expect(broker.clock.now() - startMs).toBe(8 * 24 * 3600_000)
+
+  isSending = false
+  await sending
+  await until(() => seen.size === sentCount, 'every record is handled')
+})
