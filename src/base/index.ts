@@ -37,6 +37,7 @@ export { failureLimits } from './failure-limits.ts'
 export { FairQueue } from './fair-queue.ts'
 export { freeBuffer } from './free-buffer.ts'
 export { dataBytes, emptyMapBytes, mapEntryBytes, stringBytes } from './heap-size.ts'
+export { keepHiddenClass } from './hidden-classes.ts'
 export {
   type Brand,
   type BrokerEpoch,

@@ -1,4 +1,4 @@
-import { allFinished, assert, type Deferred, deferred, type Offset } from '../../base/index.ts'
+import { allFinished, assert, type Deferred, deferred, keepHiddenClass, type Offset } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -60,6 +60,8 @@ export class OpenCommit {
     this.isDurable ||= isDurable
   }
 }
+
+keepHiddenClass(new OpenCommit({} as Journal, undefined, 0))
 
 /** The journal's view of its directory. */
 interface JournalHost {

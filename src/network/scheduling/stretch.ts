@@ -1,3 +1,5 @@
+import { keepHiddenClass } from '../../base/index.ts'
+
 /** Clients work for this long before the loop polls for I/O again. A record needs about five polls to reach a consumer. */
 const stretchMs = 2
 /** A commit and a push follow each stretch. So it grows until this many costly appends share them. */
@@ -48,3 +50,8 @@ export class Stretch {
     if (isBulk) this.#bulkAppends++
   }
 }
+
+const withFractions = new Stretch(0.5, grownStretchMs + 0.5)
+withFractions.noteAppend(0.5, false)
+withFractions.lightMs = 0.5
+keepHiddenClass(withFractions)

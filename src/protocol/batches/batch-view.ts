@@ -1,3 +1,4 @@
+import { keepHiddenClass } from '../../base/index.ts'
 import { crc32cOf } from '../checksums/crc32c.ts'
 import { int16At, int32At, int64At, joinInt64, setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
 
@@ -346,3 +347,5 @@ export function endOffsetOf(batches: Buffer): number {
   }
   return view.lastOffset + 1
 }
+
+keepHiddenClass(new BatchView(Buffer.alloc(0)))

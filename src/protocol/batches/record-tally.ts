@@ -1,3 +1,4 @@
+import { keepHiddenClass } from '../../base/index.ts'
 import { joinInt64 } from '../encoding/int64.ts'
 import type { VarintReader } from '../encoding/varint.ts'
 import { copyInput, type Kernels, kernels } from '../kernels/kernels.ts'
@@ -116,3 +117,5 @@ export class RecordTally {
 function int64Of(results: DataView, at: number): number {
   return joinInt64(results.getInt32(at + 4, true), results.getUint32(at, true))
 }
+
+keepHiddenClass(new RecordTally(0))

@@ -1,4 +1,4 @@
-import { type Uuid, uuidFromBytes, zeroUuid } from '../../base/index.ts'
+import { keepHiddenClass, type Uuid, uuidFromBytes, zeroUuid } from '../../base/index.ts'
 import { MalformedRequestError } from '../faults.ts'
 import { int16At, int32At, int64At } from './int64.ts'
 import { textAt } from './recent-texts.ts'
@@ -236,3 +236,5 @@ export class Reader {
     throw new MalformedRequestError(`Null where a ${what} is required`)
   }
 }
+
+keepHiddenClass(new Reader(Buffer.alloc(0)))

@@ -1,3 +1,4 @@
+import { keepHiddenClass } from '../../base/index.ts'
 import { CorruptBatchError } from '../faults.ts'
 import { clampInt64, joinInt64 } from './int64.ts'
 
@@ -108,3 +109,5 @@ export function addTimestamps(base: number, delta: number): number {
 function zigzag(value: number): number {
   return value >= 0 ? value * 2 : -value * 2 - 1
 }
+
+keepHiddenClass(new VarintReader(Buffer.alloc(0)))

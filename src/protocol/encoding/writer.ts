@@ -1,4 +1,4 @@
-import { AssertionError, asBuffer, assert, isUuid, type Uuid, zeroUuid } from '../../base/index.ts'
+import { AssertionError, asBuffer, assert, isUuid, keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
 import { setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
 import { bytesOfOvergrown } from './long-strings.ts'
 import { maxStringBytes } from './reader.ts'
@@ -298,3 +298,5 @@ function sizeOf(value: Buffer | readonly Buffer[]): number {
   for (const chunk of value) bytes += chunk.length
   return bytes
 }
+
+keepHiddenClass(new Writer(0))

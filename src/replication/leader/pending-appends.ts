@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../base/index.ts'
+import { keepHiddenClass, type TopicPartition } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { AppendOutcome, AppendRequest, AppendSettings, ReplicaRefused } from '../service.ts'
@@ -192,3 +192,7 @@ export async function appendOne(found: Found, request: AppendRequest, timers: Ti
   const [outcome] = await pending.outcomes()
   return outcome!
 }
+
+keepHiddenClass(
+  new PendingAppends({ requiredAcks: 0, timeoutMs: 0, origin: 'client' }, 0, { set: () => ({ cancel() {} }) }),
+)
