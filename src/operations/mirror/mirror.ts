@@ -39,6 +39,7 @@ import { MirroredGroups, type SourceGroups } from './mirrored-groups.ts'
 import { planAcls, planQuotas } from './permissions.ts'
 import { followedTopicOf, isFollowing, layoutOf, type Pairs, pairTopics, type TopicPair } from './plan.ts'
 import { settingFindings, unselectedFindings } from './survey.ts'
+import { actionFor, copiedWith, type Look, lacksPartitions, type SourceView } from './sync-rules.ts'
 
 export interface MirrorOptions {
   readonly source: Cluster
@@ -66,7 +67,19 @@ const syncIntervalMs = 2000
 const settingsIntervalMs = (topicCount: number): number => Math.max(10_000, 30 * topicCount)
 const pollMs = 50
 
-/** Keeps the topics, records and groups of a target in step with a source. The target holds all of its state. */
+/** What `run` remembers of the last round that described the topics. */
+interface Described {
+  /** See `layoutOf`. */
+  layout: string | undefined
+  /** Monotonic time at which the settings were copied. */
+  settingsMs: number
+}
+
+/**
+ * Keeps the topics, records and groups of a target in step with a source. The target holds all of its state.
+ *
+ * `follower` copies the records all the time. Beside it, a round every two seconds copies the rest, as `sync-rules.ts` allows.
+ */
 export class Mirror {
   readonly follower: Follower
   readonly #options: MirrorOptions
@@ -86,7 +99,7 @@ export class Mirror {
     const [doubt] = await Promise.all([viewDoubt(options.source, null), options.target.tryConfirmView([])])
     const mirror = new Mirror(options, await checkTarget(options.target))
     if (doubt !== undefined) mirror.notify(`${doubt.message}. Only topics, partitions and records are copied for now`)
-    await mirror.#syncTopics(true, doubt === undefined)
+    await mirror.#syncTopics({ isStart: true, copiesSettings: doubt === undefined })
     return mirror
   }
 
@@ -152,43 +165,15 @@ export class Mirror {
 
   /** Follows the source until `stop`, or until every selected topic is promoted. */
   async run(): Promise<void> {
-    const { source, target } = this.#options
-    const { clock, timers } = target.platform
+    const { clock, timers } = this.#options.target.platform
     await this.follower.whileRunning(async () => {
-      let [syncedMs, describedMs] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
+      const described: Described = { layout: undefined, settingsMs: Number.NEGATIVE_INFINITY }
+      let syncedMs = Number.NEGATIVE_INFINITY
       let lastProblem: string | undefined
-      let lastLayout: string | undefined
       while (!this.follower.isStopped && !this.isPromoted) {
         await pause(timers, pollMs, { keepsAlive: true })
         if (clock.monotonic() - syncedMs < syncIntervalMs) continue
-        let isDescribed = false
-        let groupsProblem: string | undefined
-        const topicsProblem = await problemOf(async () => {
-          // A broker that is cut off would bring back old settings, offsets and ACLs.
-          const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
-          const layout = await layoutOf(source, target, this.#isSelected)
-          if (doubt !== undefined && !(await isInStepWithQuorum(source))) {
-            if (layout !== lastLayout) await this.#syncTopics(false, false)
-            ;[lastLayout, describedMs] = [layout, Number.NEGATIVE_INFINITY]
-            throw doubt
-          }
-          // A listing of groups needs every broker, and would hold up the next round for the whole timeout.
-          if (doubt !== undefined) groupsProblem = 'Groups are not copied, because too few brokers of the source answer'
-          isDescribed = layout !== lastLayout || clock.monotonic() - describedMs >= settingsIntervalMs(this.#pairs.size)
-          if (!isDescribed) return
-          await this.#syncTopics(false)
-          ;[lastLayout, describedMs] = [layout, clock.monotonic()]
-          await this.#saveCaughtUpTimes()
-        })
-        // Without the copies' states, a promotion may have begun. Each other step goes on when one fails.
-        const problems =
-          topicsProblem === undefined
-            ? [
-                await problemOf(() => this.#syncPermissions()),
-                groupsProblem ?? (await problemOf(() => this.#syncGroups(isDescribed ? 'settings' : 'offsets'))),
-              ]
-            : [topicsProblem]
-        const syncProblem = problems.find((each) => each !== undefined)
+        const syncProblem = await this.#syncRound(described)
         const problem = syncProblem ?? this.follower.waitingFor
         // A failover is over within one interval, and needs no report.
         if (problem !== undefined && problem === lastProblem) this.#notices.once(`${problem}. Retrying`)
@@ -197,6 +182,48 @@ export class Mirror {
         syncedMs = clock.monotonic()
       }
     })
+  }
+
+  /** Copies the topics, then the permissions, then the groups. Returns the first reason why something was not copied. */
+  async #syncRound(described: Described): Promise<string | undefined> {
+    let topics: { readonly view: SourceView; readonly hasCopiedSettings: boolean }
+    try {
+      topics = await this.#syncChangedTopics(described)
+    } catch (error) {
+      // Without the copies' states, a promotion may have begun. Each later step goes on although the other fails.
+      return problemIn(error)
+    }
+    const permissionsProblem = await this.#syncPermissions().then(() => undefined, problemIn)
+    const groupsProblem = copiedWith[topics.view].groups
+      ? await this.#syncGroups(topics.hasCopiedSettings ? 'settings' : 'offsets').then(() => undefined, problemIn)
+      : 'Groups are not copied, because too few brokers of the source answer'
+    return permissionsProblem ?? groupsProblem
+  }
+
+  /** Describes the topics if their layout has changed, or if their settings are due. Throws after an unconfirmed look. */
+  async #syncChangedTopics(described: Described): Promise<{ view: SourceView; hasCopiedSettings: boolean }> {
+    const { source, target } = this.#options
+    const { clock } = target.platform
+    const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
+    const layout = await layoutOf(source, target, this.#isSelected)
+    let view: SourceView = 'confirmed'
+    if (doubt !== undefined) view = (await isInStepWithQuorum(source)) ? 'in-step' : 'unconfirmed'
+
+    const copiesSettings = copiedWith[view].settings
+    const areSettingsDue = clock.monotonic() - described.settingsMs >= settingsIntervalMs(this.#pairs.size)
+    const isDue = layout !== described.layout || (copiesSettings && areSettingsDue)
+    if (isDue) await this.#syncTopics({ isStart: false, copiesSettings })
+    described.layout = layout
+    if (!copiesSettings) {
+      // The settings are due as soon as the source can be trusted again.
+      described.settingsMs = Number.NEGATIVE_INFINITY
+      throw doubt
+    }
+    if (isDue) {
+      described.settingsMs = clock.monotonic()
+      await this.#saveCaughtUpTimes()
+    }
+    return { view, hasCopiedSettings: isDue }
   }
 
   stop(): void {
@@ -215,7 +242,7 @@ export class Mirror {
   /** Looks at the source's topics, settings, ACLs and quotas again, and brings the target in step. */
   async sync(): Promise<void> {
     await this.#options.source.confirmView()
-    await this.#syncTopics(false)
+    await this.#syncTopics({ isStart: false, copiesSettings: true })
     await this.#syncPermissions()
   }
 
@@ -244,61 +271,80 @@ export class Mirror {
     return result
   }
 
-  /**
-   * At the start, a topic with other data is an error. Later it is only reported, so that the others go on. A view of the
-   * source that is not confirmed only adds topics and partitions.
-   */
-  async #syncTopics(isStart: boolean, isConfirmed = true): Promise<void> {
+  /** Pairs the topics of both clusters, changes the copies as `actionFor` says, and tells the follower what to copy. */
+  async #syncTopics(look: Look): Promise<void> {
+    const { isStart, copiesSettings } = look
     const { source, target, topics } = this.#options
     const found = await pairTopics(source, target, this.#isSelected, isStart ? undefined : 'skip-denied')
     if (found.sourceClusterId === found.targetClusterId) {
       throw new MirrorError(`Source and target are the same cluster, ${found.sourceClusterId}`)
     }
-    const sourceIds = new Set(found.pairs.map(({ sourceId }) => sourceId))
-    // A broker that lacks a known topic may have been cut off before its creation. Such a topic stays as it was.
-    const kept = new Map(isConfirmed ? [] : [...this.#pairs].filter(([, { sourceId }]) => !sourceIds.has(sourceId)))
+    const kept = copiesSettings ? new Map<string, TopicPair>() : this.#pairsMissingIn(found)
     const isSeen = ({ name }: { readonly name: string }) => !kept.has(name)
     const [pairs, orphans] = [found.pairs.filter(isSeen), found.orphans.filter(isSeen)]
+
+    // All that can refuse the start comes before the first change.
     if (isStart) await this.#checkPermissions(found)
     const blocked = new Map([...found.denied, ...[...this.#blocked].filter(([name]) => kept.has(name))])
-    const open: TopicPair[] = []
-    for (const pair of pairs) {
-      const finding = await conflictOf(this.#options, pair)
-      const conflict = finding && findingText(finding)
-      if (conflict !== undefined && isStart && pair.relation === 'unrelated') throw new MirrorError(conflict)
-      if (conflict !== undefined) blocked.set(pair.name, conflict)
-      else if (!isConfirmed && isFollowing(pair)) {
-        // A topic never loses partitions, so even an old view is right about new ones.
-        if (lacksPartitions(pair)) open.push({ ...pair, source: { ...pair.source, settings: new Map() } })
-      } else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
-    }
+    const open = await this.#pairsToEnsure(pairs, look, blocked)
     const syncPermissions = isStart ? await this.#planPermissions() : undefined
+
     if (isStart && this.#options.defaults === true)
       for (const text of await copyDefaults(this.#options, pairs)) this.notify(text)
     const wanted = isStart ? await this.#ensure(open) : await this.#ensureEach(open, blocked)
     const isChanged = (pair: TopicPair) => !isFollowing(pair) || lacksPartitions(pair)
     const seen = wanted.some(isChanged) ? await this.#pairsOnceKnown(wanted) : pairs
     const current = [...seen.filter(isSeen), ...kept.values()]
-    const following = current.filter(isFollowing)
-    this.#pairs = new Map(current.map((pair) => [pair.name, pair]))
     this.#blocked = blocked
-    this.#orphans = orphans.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
-    this.follower.setTopics(following.map((pair) => followedTopicOf(pair, this.#options)))
-    const copies = [...current.flatMap((pair) => pair.target ?? []), ...orphans]
-    this.#ledger.load(found.sourceClusterId, copies, new Set(following.map(({ name }) => name)))
-    if (isConfirmed) {
-      await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
+    this.#follow(found.sourceClusterId, current, orphans)
+
+    if (copiesSettings) {
+      await this.#finishSettings(current.filter((pair) => isFollowing(pair) && !blocked.has(pair.name)))
       await syncPermissions?.()
-      const replaced = current.flatMap((pair) => (pair.relation === 'recreated' ? pair.target! : []))
-      await this.#ledger
-        .noteDeletedSources([...this.#orphans, ...replaced])
-        .catch((error: unknown) =>
-          this.#notices.once(`The copies of deleted topics keep their expired records: ${messageOf(error)}`),
-        )
+      await this.#noteDeletedSources(current)
     }
     for (const reason of blocked.values()) this.#notices.once(reason)
     for (const { name } of orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
     this.report(unselectedFindings(found.unselected, topics))
+  }
+
+  /** A broker that lacks a known topic may have been cut off before its creation. Such a topic stays as it was. */
+  #pairsMissingIn({ pairs }: Pairs): Map<string, TopicPair> {
+    const sourceIds = new Set(pairs.map(({ sourceId }) => sourceId))
+    return new Map([...this.#pairs].filter(([, { sourceId }]) => !sourceIds.has(sourceId)))
+  }
+
+  /** Returns the pairs whose copies are to be created or changed. A topic that cannot be copied goes to `blocked`. */
+  async #pairsToEnsure(pairs: readonly TopicPair[], look: Look, blocked: Map<string, string>): Promise<TopicPair[]> {
+    const open: TopicPair[] = []
+    for (const pair of pairs) {
+      const conflict = await conflictOf(this.#options, pair)
+      const action = actionFor({ ...look, pair, hasConflict: conflict !== undefined })
+      if (action === 'fail') throw new MirrorError(findingText(conflict!))
+      if (action === 'block') blocked.set(pair.name, findingText(conflict!))
+      if (action === 'ensure') open.push(pair)
+      if (action === 'add-partitions') open.push({ ...pair, source: { ...pair.source, settings: new Map() } })
+    }
+    return open
+  }
+
+  #follow(sourceClusterId: string, pairs: readonly TopicPair[], orphans: readonly DescribedTopic[]): void {
+    const following = pairs.filter(isFollowing)
+    this.#pairs = new Map(pairs.map((pair) => [pair.name, pair]))
+    this.#orphans = orphans.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
+    this.follower.setTopics(following.map((pair) => followedTopicOf(pair, this.#options)))
+    const copies = [...pairs.flatMap((pair) => pair.target ?? []), ...orphans]
+    this.#ledger.load(sourceClusterId, copies, new Set(following.map(({ name }) => name)))
+  }
+
+  /** A copy's records expire again once its source topic is gone. */
+  async #noteDeletedSources(pairs: readonly TopicPair[]): Promise<void> {
+    const replaced = pairs.flatMap((pair) => (pair.relation === 'recreated' ? pair.target! : []))
+    await this.#ledger
+      .noteDeletedSources([...this.#orphans, ...replaced])
+      .catch((error: unknown) =>
+        this.#notices.once(`The copies of deleted topics keep their expired records: ${messageOf(error)}`),
+      )
   }
 
   async #checkPermissions({ pairs, orphans }: Pairs): Promise<void> {
@@ -433,17 +479,8 @@ export class Mirror {
   }
 }
 
-function lacksPartitions({ source, target }: TopicPair): boolean {
-  return target!.partitionCount < source.partitionCount
-}
-
-/** Returns the reason if `work` could not finish. */
-async function problemOf(work: () => Promise<unknown>): Promise<string | undefined> {
-  try {
-    await work()
-    return undefined
-  } catch (error) {
-    if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
-    return connectionFaultText(error)
-  }
+/** Returns the reason of a failure that the next round may not meet. Throws any other error. */
+function problemIn(error: unknown): string {
+  if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
+  return connectionFaultText(error)
 }
