@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { isIP } from 'node:net'
+import { ipAddressOf } from '../base/index.ts'
 
 /** Following a link is allowed. Browsers send Sec-Fetch-Site only to HTTPS and loopback, so Origin is the fallback. */
 export function isFromOtherSite({
@@ -23,5 +23,5 @@ export function hostNameOf({ host = '' }: IncomingHttpHeaders): string {
  * site, and only the name in the Host header tells.
  */
 export function isForeignName(name: string): boolean {
-  return isIP(name) === 0 && !/(?:^|\.)localhost$/.test(name)
+  return ipAddressOf(name) === undefined && !/(?:^|\.)localhost$/.test(name)
 }
