@@ -74,11 +74,8 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
     console.log(`\n${tag} is packed and tagged. Don't push it: the workflow needs "repository" in package.json.`)
     console.log(`Commit that field, run \`git tag --delete ${tag}\`, and release again.`)
   }
-  console.log('\nBefore the first release, the owner must set:')
-  for (const field of ownerFields) if (!(field in manifest)) console.log(`  "${field}" in package.json`)
-  console.log("  the variables, the secret and npm's trusted publishers that .github/workflows/release.yml names")
-  console.log('  "Allow npm publish" for each of those trusted publishers')
-  console.log("  private vulnerability reporting in the repository's settings, for SECURITY.md")
+  for (const field of ownerFields) if (!(field in manifest)) console.log(`Still missing: "${field}" in package.json`)
+  console.log('\nBefore the first release, follow docs/internals/publishing.md.')
 }
 
 function nextVersion(current: string, wanted: string): string {

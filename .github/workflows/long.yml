@@ -29,7 +29,7 @@ jobs:
       # The tests mount small disks and make network namespaces. An init process reaps killed nodes.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the upgrade tests run released commits
       # The runner's user owns the checkout. Tests clone it, and git then checks the path of .git.
@@ -38,7 +38,7 @@ jobs:
         with:
           go-version-file: test/apps/franz-go/go.mod
           cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: node scripts/ensure-installed.cjs && scripts/install-peers.sh --long
@@ -48,7 +48,7 @@ jobs:
         if: ${{ !inputs.once }}
         env:
           MINUTES: ${{ inputs.minutes || 180 }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure() || cancelled() # a job that exceeds its time counts as cancelled
         with:
           name: failed-steps
@@ -60,14 +60,14 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the chart is upgraded from a released commit
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
           cache: npm
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - uses: helm/kind-action@v1
         with:
           cluster_name: rookery

@@ -1,8 +1,5 @@
 # Publishes a tag that `npm run release` made, when the owner pushes it.
-# The environment `release` needs the variables IMAGE (REGISTRY/OWNER/NAME) and IMAGE_USER, and the secret IMAGE_TOKEN.
-# On npm, the packages rookery and rookery-client must each name this workflow and that environment as their trusted publisher.
-# Tick "Allow npm publish" there. Without it, a new trusted publisher may only stage a version, and the workflow's publish fails.
-# npm offers that setting only for a package that exists, so publish the first version of each by hand.
+# docs/internals/publishing.md says what the repository, npm and the image's registry need first.
 name: Release
 
 on:
@@ -32,8 +29,8 @@ jobs:
     env:
       IMAGE: ${{ vars.IMAGE }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
       - name: Check the tag and the settings
@@ -41,19 +38,19 @@ jobs:
         run: |
           version="$(node -p 'require("./package.json").version')"
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "The tag is $GITHUB_REF_NAME, and package.json has $version"; exit 1; }
-          [ "$(npm pkg get repository)" != '{}' ] || { echo 'Provenance needs "repository" in package.json'; exit 1; }
+          [ "$(node -p 'Boolean(require("./package.json").repository)')" = true ] || { echo 'Provenance needs "repository" in package.json'; exit 1; }
           [ -n "$IMAGE" ] || { echo 'The environment release has no variable IMAGE'; exit 1; }
           printf 'version=%s\nregistry=%s\n' "$version" "${IMAGE%%/*}" >>"$GITHUB_OUTPUT"
       - run: npm pack && npm run check:client-package && npm pack ./dist-client && npm run package
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/login-action@v3
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
+      - uses: docker/login-action@v4
         with:
           registry: ${{ steps.release.outputs.registry }}
           username: ${{ vars.IMAGE_USER }}
           password: ${{ secrets.IMAGE_TOKEN }}
       # Nothing is published unless the image builds. The push below reuses this build.
-      - uses: docker/build-push-action@v6
+      - uses: docker/build-push-action@v7
         with:
           context: .
           file: docker/Dockerfile
@@ -66,7 +63,7 @@ jobs:
           done
         env:
           VERSION: ${{ steps.release.outputs.version }}
-      - uses: docker/build-push-action@v6
+      - uses: docker/build-push-action@v7
         with:
           context: .
           file: docker/Dockerfile
