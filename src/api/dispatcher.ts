@@ -1,4 +1,4 @@
-import { messageOf } from '../base/index.ts'
+import { deferred, messageOf } from '../base/index.ts'
 import { CoordinationError } from '../control-plane/index.ts'
 import {
   type Answer,
@@ -13,10 +13,12 @@ import {
   apiName,
   apis,
   decodeMessage,
+  ErrorCode,
   encodeResponse,
   type FetchRequest,
   MalformedRequestError,
   type MessageInput,
+  MessageTooLargeError,
   type MessageType,
   ownApis,
   Reader,
@@ -37,7 +39,9 @@ import { errorCodeOfFault } from './errors.ts'
 import { dataApiKeys, type Forward, type Forwarding } from './forwarding.ts'
 import { apiVersionsFallback } from './handlers/api-versions.ts'
 import { replicaOf } from './handlers/fetch.ts'
+import { logRefusal } from './limits/log-refusal.ts'
 import { withMetadataBudget } from './limits/metadata-budget.ts'
+import { heapBytesOf, LargeRequests, maxResponseBytesOf, maxTextBytesOf } from './limits/request-limits.ts'
 import { ApiProbe } from './probe.ts'
 import { requestQuotaOf } from './quotas/request-quota.ts'
 import { charge } from './quotas/throttling.ts'
@@ -66,6 +70,9 @@ const briefReadsAndJoins: ReadonlySet<number> = new Set(
   ),
 )
 
+/** A request with this many elements is decoded, handled and encoded in separate turns of the event loop. */
+const minElementsForTurns = 20_000
+
 interface Steering {
   /** Undefined with `client.steering.enable=false`. */
   readonly steering?: ClientSteering | undefined
@@ -74,6 +81,9 @@ interface Steering {
 /**
  * Routes a frame to its API and encodes the reply. As in Kafka, a malformed request or an unserved key or version closes
  * the connection. An exception in a handler becomes an error code.
+ *
+ * Invariant: the heap that a request causes and the size of its response are bounded here, for every API. See
+ * `limits/request-limits.ts`. A handler must only see to it that one element costs a bounded amount, also if it is repeated.
  */
 export class Dispatcher implements RequestHandler {
   readonly #interceptor: Interceptor | undefined
@@ -81,6 +91,9 @@ export class Dispatcher implements RequestHandler {
   readonly #forwarding: Forwarding | undefined
   readonly #served: ReadonlyMap<number, ServedApi>
   readonly #software: ClientSoftware
+  readonly #largeRequests: LargeRequests
+  readonly #maxTextBytes: number
+  readonly #maxResponseBytes: number
   readonly #probes: ReadonlyMap<number, ApiProbe>
   readonly #fetchProbes: Readonly<Record<'FetchConsumer' | 'FetchFollower', ApiProbe>>
 
@@ -103,6 +116,9 @@ export class Dispatcher implements RequestHandler {
     this.#interceptor = interceptor
     const audited = served.map((each) => withAudit(withMetadataBudget(each), auditRules.get(each.api.key)))
     this.#served = new Map(audited.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
+    this.#largeRequests = new LargeRequests(services.platform.memory)
+    this.#maxTextBytes = maxTextBytesOf(services.platform.memory)
+    this.#maxResponseBytes = maxResponseBytesOf(services)
     this.#software = new ClientSoftware(services.metrics)
     this.#probes = new Map(served.map(({ api }) => [api.key, new ApiProbe(services.metrics, api.name, api.response)]))
     this.#fetchProbes = {
@@ -172,7 +188,10 @@ export class Dispatcher implements RequestHandler {
 
   #handle(frame: Buffer, session: Session, steered?: SteeredClient): Answer | Promise<Answer> {
     if (frame.length < 8) return { close: `A request of ${frame.length} bytes has no header` }
+    if (session.largeRequestBegun !== undefined)
+      return session.largeRequestBegun.then(() => this.#handle(frame, session, steered))
     const reader = new Reader(frame)
+    reader.maxTextBytes = this.#maxTextBytes
     let header: RequestHeader = { ...headerStart(frame), clientId: null }
     const served = this.#served.get(header.apiKey)
     if (served === undefined) return refusal(withClientId(header, frame), 'This API is not supported')
@@ -197,7 +216,45 @@ export class Dispatcher implements RequestHandler {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
       throw error
     }
-    return this.#answer(served, header, request, frame.length, session, steered, startMs)
+    const heapBytes = heapBytesOf(reader)
+    if (heapBytes === 0 || isOfBroker(served, header, request))
+      return this.#answer(served, header, request, frame.length, session, steered, startMs)
+    const room = this.#largeRequests.take(heapBytes)
+    const takesTurns = reader.elementCount >= minElementsForTurns
+    // A request that waits must not keep its objects, so it is decoded again.
+    const large = { frame, heapBytes, room, takesTurns, request: room === undefined ? request : undefined }
+    return this.#answerLarge(served, header, large, session, steered, startMs)
+  }
+
+  async #answerLarge(
+    served: ServedApi,
+    header: RequestHeader,
+    { frame, heapBytes, room, takesTurns, request }: LargeRequest,
+    session: Session,
+    steered: SteeredClient | undefined,
+    startMs: number | undefined,
+  ): Promise<Answer> {
+    const { clock } = this.#services.platform
+    const { loop } = session.connection
+    const decodingMs = startMs === undefined ? undefined : clock.monotonic() - startMs
+    const begun = deferred<void>()
+    const letOthersBegin = () => {
+      if (session.largeRequestBegun === begun.promise) session.largeRequestBegun = undefined
+      begun.resolve()
+    }
+    session.largeRequestBegun = begun.promise
+    try {
+      if (room !== undefined) await room.then(() => loop.nextTurn())
+      const decoded = request ?? decodeAgain(served, frame)
+      if (takesTurns) await loop.nextTurn()
+      const sinceMs = decodingMs === undefined ? undefined : clock.monotonic() - decodingMs
+      const answer = this.#answer(served, header, decoded, frame.length, session, steered, sinceMs, takesTurns)
+      letOthersBegin()
+      return await answer
+    } finally {
+      letOthersBegin()
+      this.#largeRequests.release(heapBytes)
+    }
   }
 
   /** Counts the kinds of fetches and of clients, which only a request's body shows. */
@@ -226,6 +283,7 @@ export class Dispatcher implements RequestHandler {
     steered: SteeredClient | undefined,
     /** The time before decoding. Undefined if no client has a request quota. */
     startMs: number | undefined,
+    takesTurns = false,
   ): Answer | Promise<Answer> {
     const { apiVersion, clientId } = header
     const { connection } = session
@@ -240,17 +298,26 @@ export class Dispatcher implements RequestHandler {
     const { kind } = connection.loop
     const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
     session.requestMeter.quota = quota
-    const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {
-      if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
-      if (reply !== 'none' && 'isLast' in reply && reply.isLast) return encodeLast(served, header, reply)
+    const done = (reply: Reply<MessageInput<ApiMessage>>, isRefusal = false): Answer => {
       const nowMs = clock.monotonic()
       const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
-      const response = muteMs > 0 ? encodeThrottled(served, header, reply, muteMs) : encode(served, header, reply)
+      let response: Answer
+      try {
+        response = encode(served, header, reply, muteMs, this.#maxResponseBytes)
+      } catch (error) {
+        if (!(error instanceof MessageTooLargeError)) throw error
+        return isRefusal
+          ? refusal(header, error.message)
+          : this.#refuseTooLarge(served, header, request, context, error, done)
+      }
+      if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
       const encodingMs = clock.monotonic() - nowMs
       if (encodingMs >= minChargedMs || quota !== undefined) connection.loop.charge(encodingMs, kind)
       return response
     }
     const failed = (fault: unknown): Answer => {
+      if (fault instanceof MessageTooLargeError)
+        return this.#refuseTooLarge(served, header, request, context, fault, done)
       if (fault instanceof ConnectionClosedError) return { close: fault.message, isLogged: true }
       const fields = { peer: connection.peer, ...detailsOf(header), error: fault }
       if (fault instanceof CoordinationError) {
@@ -273,7 +340,23 @@ export class Dispatcher implements RequestHandler {
     }
     // Charged at once, so that this response has the throttle time. The meter counts the rest of the request's work.
     if (quota !== undefined) charge(quota, session.requestMeter.prepay(clock.monotonic() - startMs!), context)
+    if (takesTurns) reply = Promise.resolve(reply).then((made) => connection.loop.nextTurn().then(() => made))
     return reply instanceof Promise ? reply.then(done, failed) : done(reply)
+  }
+
+  #refuseTooLarge(
+    served: ServedApi,
+    header: RequestHeader,
+    request: object,
+    context: RequestContext,
+    { message }: MessageTooLargeError,
+    done: (reply: Reply<MessageInput<ApiMessage>>, isRefusal: true) => Answer,
+  ): Answer {
+    // An error code would tell the client that its change was not made.
+    if (this.isChange(header.apiKey)) return refusal(header, message)
+    logRefusal(context, served.api, message)
+    const body = served.errorResponse(request as never, ErrorCode.MESSAGE_TOO_LARGE, header.apiVersion)
+    return done({ body: withReason(body, message) }, true)
   }
 
   #callHandler(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']> {
@@ -281,6 +364,28 @@ export class Dispatcher implements RequestHandler {
       ? this.#interceptor.intercept(served, request, context)
       : served.handle(request as never, context)
   }
+}
+
+interface LargeRequest {
+  readonly frame: Buffer
+  readonly heapBytes: number
+  /** Resolves when there is heap for it. Undefined if there is now. */
+  readonly room: Promise<void> | undefined
+  readonly takesTurns: boolean
+  /** Undefined if it has to wait. */
+  readonly request: object | undefined
+}
+
+/** A broker's request never waits for heap, because the requests that hold the heap may be waiting for it. */
+function isOfBroker({ api, access }: ServedApi, { apiVersion }: RequestHeader, request: object): boolean {
+  return (
+    access.cluster === 'clusterAction' || (api === apis.Fetch && replicaOf(request as FetchRequest, apiVersion) >= 0)
+  )
+}
+
+function decodeAgain({ api }: ServedApi, frame: Buffer): object {
+  const reader = new Reader(frame)
+  return decodeMessage(api.request, readRequestHeader(reader).apiVersion, reader)
 }
 
 /** Names the account that the connection's work is charged to. */
@@ -299,41 +404,33 @@ function forwardFrom(session: Session, frame: Buffer, forward: Forward): Answer 
   return forward(frame, { principal, isLibrdkafka, handshake, loginLeftMs: session.loginLeftMs?.() })
 }
 
-function encode(served: ServedApi, header: RequestHeader, reply: Reply<MessageInput<ApiMessage>>): Answer {
-  if (reply === 'none') return reply
-  if ('close' in reply) return { ...reply, details: detailsOf(header) }
-  return encodeBody(served, header, reply.body, reply.release)
-}
-
-function encodeBody(served: ServedApi, header: RequestHeader, body: MessageInput<ApiMessage>, release?: () => void) {
-  try {
-    const chunks = encodeResponse(served.api.response, header.apiVersion, header.correlationId, body, header.isChecked)
-    return release === undefined ? { chunks } : { chunks, release }
-  } catch (error) {
-    release?.()
-    throw error
-  }
-}
-
-function encodeLast(
-  served: ServedApi,
-  header: RequestHeader,
-  { body, release }: Extract<Reply<MessageInput<ApiMessage>>, { body: unknown }>,
-): CloseAnswer {
-  const farewell = Buffer.concat(encodeBody(served, header, body, release).chunks)
-  release?.()
-  return { close: 'The last response was sent', farewell, isLogged: true }
-}
-
-function encodeThrottled(
+/** With a positive `muteMs`, the response has that throttle time. Throws `MessageTooLargeError`. */
+function encode(
   served: ServedApi,
   header: RequestHeader,
   reply: Reply<MessageInput<ApiMessage>>,
   muteMs: number,
+  maxBytes: number,
 ): Answer {
-  if (reply === 'none') return { chunks: [], muteMs }
+  if (reply === 'none') return muteMs > 0 ? { chunks: [], muteMs } : reply
   if ('close' in reply) return { ...reply, details: detailsOf(header) }
-  return { ...encodeBody(served, header, { ...reply.body, throttleTimeMs: muteMs }, reply.release), muteMs }
+  const { release, isLast } = reply
+  const body = muteMs > 0 && !isLast ? { ...reply.body, throttleTimeMs: muteMs } : reply.body
+  const { apiVersion, correlationId, isChecked } = header
+  let chunks: Buffer[]
+  try {
+    chunks = encodeResponse(served.api.response, apiVersion, correlationId, body, isChecked, maxBytes)
+  } catch (error) {
+    release?.()
+    throw error
+  }
+  if (isLast) {
+    const farewell = Buffer.concat(chunks)
+    release?.()
+    return { close: 'The last response was sent', farewell, isLogged: true }
+  }
+  const answer = release === undefined ? { chunks } : { chunks, release }
+  return muteMs > 0 ? { ...answer, muteMs } : answer
 }
 
 /** Characters of a client id that a log line has: a client could otherwise fill the disk with it. */

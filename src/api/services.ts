@@ -164,7 +164,7 @@ export interface ApiServicesOptions {
   readonly producerIds: ProducerIds
   /** Sends a request over this broker's own link. Without it, nothing is relayed. */
   readonly askBroker?: Brokers['ask']
-  readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
+  readonly platform: Pick<Platform, 'memory' | 'clock' | 'timers' | 'random'>
   readonly log: Logger
   readonly metrics: Metrics
   /** The memory budget of this thread. Without it, nothing is refused. */

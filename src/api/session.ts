@@ -25,6 +25,8 @@ export class Session {
   fetchTurnaroundMs: number | undefined
   /** The first partition that the last full fetch postponed. The next one begins to read there. */
   postponedPartition: TopicPartition | undefined
+  /** Set while a large request waits to begin. Requests that may overlap it wait for this, so that they keep their order. */
+  largeRequestBegun: Promise<void> | undefined
   handshake: Handshake = 'unknown'
   /** True if ApiVersions named librdkafka, or a client built on it. */
   isLibrdkafka = false

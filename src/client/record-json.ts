@@ -22,7 +22,7 @@ export interface RecordJson extends ValueJson {
 }
 
 /** A command prints this many headers of a record. An uncompressed batch of the default 1 MiB holds half as many. */
-export const maxPrintedHeaders = 1_000_000
+const maxPrintedHeaders = 1_000_000
 
 /** The printed form of each header up to `maxPrintedHeaders`. */
 function printedHeaders<Printed>(headers: RecordHeaders, print: (header: RecordHeader) => Printed): Printed[] {

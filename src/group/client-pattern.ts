@@ -8,9 +8,9 @@
  */
 
 /** Bounds the time to compile a pattern, and to match one character. Both run on the event loop. */
-export const maxPatternSize = 4000
+const maxPatternSize = 4000
 /** Folding the case of a range outside ASCII takes up to 10 ms. */
-export const maxFoldedRanges = 4
+const maxFoldedRanges = 4
 /** The heap of a compiled pattern: a fixed part, and a part for each unit of its size. */
 const fixedBytes = 8000
 const bytesPerUnit = 300

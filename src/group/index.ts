@@ -36,7 +36,7 @@
  *
  * Sources: Kafka's protocol guide, KIP-62, KIP-134, KIP-345, KIP-394, KIP-429, KIP-814, KIP-211, KIP-848, KIP-1251.
  */
-export { type ClientPattern, compilePattern } from './client-pattern.ts'
+export { compilePattern } from './client-pattern.ts'
 export type { GroupConfig } from './config.ts'
 export type { ConsumerHeartbeatRefusal, DescribeConsumerGroupResponse } from './consumer/types.ts'
 export { GroupCoordinator } from './group-coordinator.ts'

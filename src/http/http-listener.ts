@@ -18,7 +18,7 @@ export const metricsPath = '/metrics'
 
 const idleTimeoutMs = 30_000
 /** Only a client that sends requests without waiting for responses can exceed it. Each response waits in memory. */
-export const maxUnansweredRequests = 32
+const maxUnansweredRequests = 32
 const metricsKind: WorkKind = { name: 'metrics' }
 const consoleKind: WorkKind = { name: 'console' }
 

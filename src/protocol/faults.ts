@@ -19,6 +19,16 @@ export class UnsupportedFieldError extends RookeryError {
   }
 }
 
+/** A response would be larger than its limit. */
+export class MessageTooLargeError extends RookeryError {
+  override readonly code = 'MESSAGE_TOO_LARGE'
+
+  /** `limit` says where the number comes from. */
+  constructor(maxBytes: number, limit = 'queued.max.request.bytes') {
+    super(`The response would take more than ${maxBytes} bytes (${limit}): ask for less at once`)
+  }
+}
+
 /** A record batch whose contents don't match its header or codec. */
 export class CorruptBatchError extends RookeryError {
   override readonly code = 'CORRUPT_BATCH'

@@ -147,6 +147,7 @@ export {
   CorruptBatchError,
   isUnreadableBatch,
   MalformedRequestError,
+  MessageTooLargeError,
   MissingCodecError,
   UnsupportedFieldError,
 } from './faults.ts'

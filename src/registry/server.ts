@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
-import { deferred, isLoopback } from '../base/index.ts'
+import { deferred, isLoopback, jsonValueCountOf, maxJsonValues } from '../base/index.ts'
 import {
   hostNameOf,
   isForeignName,
@@ -30,6 +30,8 @@ const connectionTimeoutMs = 75_000
 const maxBodyBytes = 4 * 1024 * 1024
 /** For all running requests together. */
 const maxHeldBytes = 64 * 1024 * 1024
+/** The heap of a parsed JSON value. It counts towards `maxHeldBytes`. */
+const bytesPerJsonValue = 100
 /** Only a client that sends requests without waiting for responses can exceed it. */
 const maxRunningRequests = 4000
 /** Responses wait in memory until the client reads them, and each may hold a large schema. */
@@ -188,12 +190,21 @@ export class RegistryServer {
     })
     if (method !== 'POST' && method !== 'PUT') return await handler(call)
     const bytes = await this.#readBody(request)
+    const valueCount = jsonValueCountOf(bytes)
+    const parsedBytes = valueCount > maxJsonValues ? 0 : valueCount * bytesPerJsonValue
+    this.#heldBytes += parsedBytes
     try {
+      if (valueCount > maxJsonValues)
+        throw new RegistryError(
+          'too-large',
+          `The request must have at most ${maxJsonValues} JSON values, got ${valueCount}`,
+        )
+      if (this.#heldBytes > maxHeldBytes + maxBodyBytes) throw busy()
       client.count(this.#host.platform.clock.monotonic(), 0, bytes.length, 0)
       await client.turn()
       return await handler({ ...call, body: parseBody(bytes) })
     } finally {
-      this.#heldBytes -= bytes.length
+      this.#heldBytes -= bytes.length + parsedBytes
     }
   }
 

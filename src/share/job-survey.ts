@@ -143,12 +143,12 @@ class BatchReader {
         const recordBytes = await openRecordBytesOff(read.batch, maxUnpackedBytes, offload)
         budget.bytes -= recordBytes.length
         read.cursor = new RecordCursor(read.batch, recordBytes)
-        if (!read.cursor.next()) read.cursor = null
+        if (!read.cursor.next(false)) read.cursor = null
       }
       for (let count = 1; read.cursor && read.cursor.offset < endOffset && records.length < maxCount; count++) {
         const { offset, timestamp } = read.cursor
         if (offset >= firstOffset) records.push({ offset, timestamp, ...read.cursor.content() })
-        if (!read.cursor.next()) read.cursor = null
+        if (!read.cursor.next(false)) read.cursor = null
         if (count % recordsPerLook === 0 && pace.isSpent) await pace.nextTurn()
       }
     } catch (error) {

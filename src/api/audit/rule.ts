@@ -2,6 +2,7 @@ import { isSecretBrokerKey, namesSecret } from '../../config/index.ts'
 import { type Api, type ApiMessage, ErrorCode, type MessageInput, type MessageType } from '../../protocol/index.ts'
 import { type Actor, type Change, consoleUserOf } from '../../telemetry/index.ts'
 import type { RequestContext, ServedApi } from '../api.ts'
+import { errorCountsOf } from '../probe.ts'
 
 /** A change that a request asked for, with the code that it got. Undefined if the response does not have it. */
 export type Attempt = Omit<Change, 'outcome'> & { readonly errorCode: number | undefined }
@@ -39,6 +40,8 @@ export function withAudit(served: ServedApi, rule: AuditRule | undefined): Serve
   if (rule === undefined) return served
   const handleAndLog: ServedApi['handle'] = async (request, context) => {
     const log = (response: MessageInput<ApiMessage> | undefined) => {
+      // Matching 250,000 refusals with their requests would take longer than the handler did.
+      if (response !== undefined && isAllRefused(served, response, context)) return
       const changes = rule.attempts(request, response, context).flatMap(({ errorCode, ...change }): Change[] => {
         if (response === undefined || errorCode === ErrorCode.REQUEST_TIMED_OUT)
           return [{ ...change, outcome: 'unknown' }]
@@ -62,6 +65,11 @@ export function withAudit(served: ServedApi, rule: AuditRule | undefined): Serve
         ? served.handle(request, context)
         : handleAndLog(request, context),
   }
+}
+
+function isAllRefused({ api }: ServedApi, response: MessageInput<ApiMessage>, { apiVersion }: RequestContext): boolean {
+  const codes = errorCountsOf(api.response.fields, apiVersion, response).map(({ code }) => code)
+  return codes.length > 0 && !codes.includes(ErrorCode.NONE) && !codes.includes(ErrorCode.REQUEST_TIMED_OUT)
 }
 
 /** Topics and groups have no secret settings. But a request that timed out is logged without having been checked. */

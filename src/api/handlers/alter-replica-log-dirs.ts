@@ -2,6 +2,7 @@ import type { MoveAnswer } from '../../log/index.ts'
 import { type AlterReplicaLogDirsRequest, apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { byTopic } from '../by-topic.ts'
+import { perTurn } from '../limits/in-turns.ts'
 
 /**
  * AlterReplicaLogDirs, 1 to 2.
@@ -20,7 +21,10 @@ export const alterReplicaLogDirs = defineApi({
   async handle(request, context) {
     const asked = [...askedPartitions(request)]
     const errorCodes = new Map<AskedPartition, ErrorCode>()
-    for (const each of asked) errorCodes.set(each, await outcomeOf(each, context))
+    for (const each of asked) {
+      errorCodes.set(each, await outcomeOf(each, context))
+      if (errorCodes.size % perTurn === 0) await context.connection.loop.nextTurn()
+    }
     const answers = byTopic(
       asked,
       ({ topic }) => topic,

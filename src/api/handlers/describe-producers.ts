@@ -3,7 +3,7 @@ import { apis, type DescribeProducersResponse, ErrorCode, type MessageInput } fr
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
 import { distinct } from '../limits/distinct.ts'
-import { inTurns } from '../limits/in-turns.ts'
+import { groupsInTurns, inTurns } from '../limits/in-turns.ts'
 
 /**
  * DescribeProducers, 0.
@@ -15,15 +15,15 @@ export const describeProducers = defineApi({
   versions: { min: 0, max: 0 },
   access: { list: { kind: 'topic', requestFields: ['topics'], responseField: 'topics' }, each: 'read' },
   async handle(request, context) {
-    const topics = await Promise.all(
-      distinct(request.topics, ({ name }) => name).map(async ({ name, partitionIndexes }) => ({
-        name,
-        partitions: await inTurns([...new Set(partitionIndexes)], context, (partition) =>
-          describe(name, partition, context),
-        ),
-      })),
+    const asked = distinct(request.topics, ({ name }) => name)
+    const answers = await groupsInTurns(
+      inTurns,
+      asked,
+      ({ partitionIndexes }) => [...new Set(partitionIndexes)],
+      context,
+      ({ name }, partition) => describe(name, partition, context),
     )
-    return { body: { topics } }
+    return { body: { topics: asked.map(({ name }, index) => ({ name, partitions: answers[index]! })) } }
   },
   errorResponse: (request, errorCode) => ({
     topics: request.topics.map(({ name, partitionIndexes }) => ({

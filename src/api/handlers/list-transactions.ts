@@ -59,7 +59,7 @@ export const listTransactions = defineApi({
 })
 
 /** The pattern's size times the length of one id. A match cannot be interrupted, and this many steps take about 40 ms. */
-export const maxMatchSteps = 2_000_000
+const maxMatchSteps = 2_000_000
 
 /** The response has no message, so only the log can give the reason. */
 function refusePattern(reason: string, context: RequestContext) {

@@ -1,4 +1,4 @@
-import { type Uuid, zeroUuid } from '../../base/index.ts'
+import { chunksOf, type Uuid, zeroUuid } from '../../base/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
 import { partitionHolding } from '../../coordinator-runtime/index.ts'
 import type { OffsetFetchResponse as FetchedGroup, FetchedOffset } from '../../group/index.ts'
@@ -6,6 +6,7 @@ import {
   apis,
   ErrorCode,
   type MessageInput,
+  MessageTooLargeError,
   type OffsetFetchRequest,
   type OffsetFetchResponse,
 } from '../../protocol/index.ts'
@@ -35,7 +36,7 @@ export const offsetFetch = defineApi({
     const asked = groupsOf(request, context)
     const stability = request.requireStable ? { requireStable: true } : {}
     const staleness = request.mayBeStale ? { mayBeStale: true } : {}
-    const fetched = await context.services.groups.offsetFetch(
+    const fetched = await fetchWithinHeap(
       asked.map(({ groupId, topics, member }) => ({
         groupId,
         topics: known(topics),
@@ -43,7 +44,7 @@ export const offsetFetch = defineApi({
         ...stability,
         ...staleness,
       })),
-      () => context.connection.loop.nextReadTurn(),
+      context,
     )
     // After NOT_COORDINATOR, librdkafka never reads the partitions of an assign(). After a close, it asks again.
     if (context.session.isLibrdkafka && fetched.some((group) => lacksProof(group, context)))
@@ -75,18 +76,42 @@ interface AskedGroup {
   readonly topics: readonly AskedTopic[] | null
 }
 
+/** The heap of one offset on its way into the response, beside its metadata. */
+const bytesPerOffset = 200
+const groupsPerTurn = 100
+
+/** A stored offset takes 32 bytes, and long metadata lies outside the heap. So the offsets of all groups may not fit into it. */
+async function fetchWithinHeap(
+  asked: Parameters<RequestContext['services']['groups']['offsetFetch']>[0],
+  { services, connection }: RequestContext,
+): Promise<FetchedGroup[]> {
+  const maxBytes = Math.floor(services.platform.memory.threadBytes / 2)
+  const fetched: FetchedGroup[] = []
+  let sizeBytes = 0
+  for (const some of chunksOf(asked, groupsPerTurn)) {
+    if (fetched.length > 0) await connection.loop.nextReadTurn()
+    for (const group of await services.groups.offsetFetch(some, () => connection.loop.nextReadTurn())) {
+      fetched.push(group)
+      for (const { partitions } of group.ok ? group.topics : [])
+        for (const { metadata } of partitions) sizeBytes += bytesPerOffset + (metadata?.length ?? 0)
+    }
+    if (sizeBytes > maxBytes) throw new MessageTooLargeError(maxBytes, 'half of the heap')
+  }
+  return fetched
+}
+
 function groupsOf(request: OffsetFetchRequest, { apiVersion, services }: RequestContext): readonly AskedGroup[] {
   const byName = ({ name, partitionIndexes }: { name: string; partitionIndexes: readonly number[] }): AskedTopic => ({
     topic: name,
     topicId: zeroUuid,
     partitions: partitionIndexes,
   })
-  if (apiVersion < 8) return [{ groupId: request.groupId, topics: request.topics?.map(byName) ?? null }]
+  if (apiVersion < 8) return [{ groupId: request.groupId, topics: withoutRepeats(request.topics?.map(byName)) }]
   const { image } = services.coordination
   return distinct(request.groups, ({ groupId }) => groupId).map(({ groupId, topics, memberId, memberEpoch }) => ({
     groupId,
     ...(memberId === null && memberEpoch < 0 ? {} : { member: { memberId, memberEpoch } }),
-    topics:
+    topics: withoutRepeats(
       topics?.map((topic) =>
         apiVersion < 10
           ? byName(topic)
@@ -95,7 +120,17 @@ function groupsOf(request: OffsetFetchRequest, { apiVersion, services }: Request
               topicId: topic.topicId,
               partitions: topic.partitionIndexes,
             },
-      ) ?? null,
+      ),
+    ),
+  }))
+}
+
+/** Each partition once, because its metadata may have 4 kB. Kafka repeats it, but clients index the response by partition. */
+function withoutRepeats(topics: readonly AskedTopic[] | undefined): readonly AskedTopic[] | null {
+  if (topics === undefined) return null
+  return [...Map.groupBy(topics, ({ topic, topicId }) => topic ?? topicId).values()].map((same) => ({
+    ...same[0]!,
+    partitions: [...new Set(same.length === 1 ? same[0]!.partitions : same.flatMap(({ partitions }) => partitions))],
   }))
 }
 

@@ -8,7 +8,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { inTurns } from '../limits/in-turns.ts'
+import { groupsInTurns, inTurns } from '../limits/in-turns.ts'
 
 /**
  * OffsetForLeaderEpoch, 2 to 4.
@@ -26,14 +26,15 @@ export const offsetForLeaderEpoch = defineApi({
     each: 'describe',
     orCluster: 'clusterAction',
   },
-  async handle(request, context) {
-    const topics = await Promise.all(
-      request.topics.map(async ({ topic, partitions }) => ({
-        topic,
-        partitions: await inTurns(partitions, context, (partition) => endOffset(topic, partition, context)),
-      })),
+  async handle({ topics }, context) {
+    const answers = await groupsInTurns(
+      inTurns,
+      topics,
+      ({ partitions }) => partitions,
+      context,
+      ({ topic }, partition) => endOffset(topic, partition, context),
     )
-    return { body: { topics } }
+    return { body: { topics: topics.map(({ topic }, index) => ({ topic, partitions: answers[index]! })) } }
   },
   errorResponse: (request, errorCode) => ({
     topics: request.topics.map(({ topic, partitions }) => ({

@@ -4,7 +4,7 @@ import { type StateCall, stateApis } from '../../share/index.ts'
 import { defineApi, type ServedApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
 import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
-import { writeInTurns } from '../limits/in-turns.ts'
+import { groupsInTurns, writeInTurns } from '../limits/in-turns.ts'
 
 /**
  * The share coordinator's APIs, which only brokers send: InitializeShareGroupState, ReadShareGroupState and
@@ -41,17 +41,22 @@ function stateApi(call: StateCall, api: Api): ServedApi {
       const { share } = context.services
       const message = shareFeatureFault(context)
       const isEmpty = groupId === '' || topics.some(({ partitions }) => partitions.length === 0)
-      const results = await writeInTurns(isEmpty ? [] : topics, context, async ({ topicId, partitions }) => ({
-        topicId,
-        partitions: await writeInTurns(partitions, context, async (input) => {
+      const asked = isEmpty ? [] : topics
+      const answers = await groupsInTurns(
+        writeInTurns,
+        asked,
+        ({ partitions }) => partitions,
+        context,
+        async ({ topicId }, input) => {
           const { partition } = input
           const result =
             message === undefined
               ? await share.coordinate(call, { groupId, topicId, partition }, input)
               : ({ ok: false, error: 'UNSUPPORTED_VERSION', message } as const)
           return { ...noState, ...result, partition, ...resultFieldsOf(result) }
-        }),
-      }))
+        },
+      )
+      const results = asked.map(({ topicId }, index) => ({ topicId, partitions: answers[index]! }))
       const shards = asksShards === true ? await share.shardStarts() : null
       return { body: { results, shards } }
     },

@@ -5,7 +5,7 @@ import { apis, ErrorCode, type MessageType, type TransactionMarker } from '../..
 import { producerOf } from '../../transaction/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { writeInTurns } from '../limits/in-turns.ts'
+import { groupsInTurns, writeInTurns } from '../limits/in-turns.ts'
 import type { ApiServices } from '../services.ts'
 
 /**
@@ -28,19 +28,27 @@ export const writeTxnMarkers = defineApi({
     // Only a broker may make the requests with its epoch stale.
     if (permissions.has('clusterAction', 'cluster') && isOvertaken(request, services))
       return { body: refused(request, ErrorCode.NETWORK_EXCEPTION) }
-    const markers = await writeInTurns(request.markers, context, async (asked) => {
-      const { producerId, coordinatorEpoch, transactionVersion } = asked
+    const topics = request.markers.flatMap((asked) => {
+      const { coordinatorEpoch, transactionVersion } = asked
       const result = asked.transactionResult ? 'commit' : 'abort'
       const marker = { ...producerOf(asked), coordinatorEpoch, transactionVersion, result } as const
-      const topics = await writeInTurns(asked.topics, context, async ({ name, partitionIndexes }) => ({
-        name,
-        partitions: await writeInTurns(partitionIndexes, context, async (partition) => ({
-          partitionIndex: partition,
-          errorCode: await writeMarker(services, { topic: name, partition }, marker),
-        })),
-      }))
-      return { producerId, topics }
+      return asked.topics.map(({ name, partitionIndexes }) => ({ name, partitionIndexes, marker }))
     })
+    const answers = await groupsInTurns(
+      writeInTurns,
+      topics,
+      ({ partitionIndexes }) => partitionIndexes,
+      context,
+      async ({ name, marker }, partition) => ({
+        partitionIndex: partition,
+        errorCode: await writeMarker(services, { topic: name, partition }, marker),
+      }),
+    )
+    let next = 0
+    const markers = request.markers.map(({ producerId, topics }) => ({
+      producerId,
+      topics: topics.map(({ name }) => ({ name, partitions: answers[next++]! })),
+    }))
     return { body: { markers } }
   },
   errorResponse: refused,

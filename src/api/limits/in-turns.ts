@@ -1,7 +1,7 @@
 import type { ConnectionFacts } from '../../network/index.ts'
 
 /** Elements that are begun in one turn. */
-const perTurn = 500
+export const perTurn = 500
 
 type Context = { readonly connection: Pick<ConnectionFacts, 'loop'> }
 
@@ -24,6 +24,27 @@ export function writeInTurns<T, R>(
   answer: (each: T) => R | Promise<R>,
 ): Promise<R[]> {
   return inSlices(asked, () => connection.loop.nextTurn(), answer)
+}
+
+/**
+ * Like `inTurns` or `writeInTurns`, for the inner lists of `groups`, such as the partitions of topics. Nested calls of those would
+ * begin 500 times 500 elements in one turn. The result has the answers of each group.
+ */
+export async function groupsInTurns<G, T, R>(
+  turns: typeof inTurns,
+  groups: readonly G[],
+  elementsOf: (group: G) => readonly T[],
+  context: Context,
+  answer: (group: G, each: T) => R | Promise<R>,
+): Promise<R[][]> {
+  const lists = groups.map(elementsOf)
+  const asked = lists.flatMap((elements, index) => elements.map((each) => ({ group: groups[index]!, each })))
+  const answers = await turns(asked, context, ({ group, each }) => answer(group, each))
+  let end = 0
+  return lists.map(({ length }) => {
+    end += length
+    return answers.slice(end - length, end)
+  })
 }
 
 async function inSlices<T, R>(

@@ -1,4 +1,4 @@
-import { RepeatedLines, RookeryError, UsageError } from '../../base/index.ts'
+import { jsonValueCountOf, maxJsonValues, RepeatedLines, RookeryError, UsageError } from '../../base/index.ts'
 import { RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import type { NodeView } from '../../node/index.ts'
 import type { Platform } from '../../platform/index.ts'
@@ -125,7 +125,11 @@ async function readText(body: AsyncIterable<Buffer>): Promise<string> {
     if (size <= maxBodyBytes) chunks.push(chunk)
   }
   if (size > maxBodyBytes) throw new UsageError(`The request has ${size} bytes: expected at most ${maxBodyBytes}`)
-  return Buffer.concat(chunks).toString()
+  const bytes = Buffer.concat(chunks)
+  const count = jsonValueCountOf(bytes)
+  if (count > maxJsonValues)
+    throw new UsageError(`The request has ${count} JSON values: expected at most ${maxJsonValues}`)
+  return bytes.toString()
 }
 
 function statusOf(error: RookeryError): number {

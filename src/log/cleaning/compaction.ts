@@ -126,7 +126,8 @@ async function collectBatchKeys(compaction: Compaction, view: BatchView): Promis
   const recordBytes = view.isControl || view.recordCount === 0 ? undefined : await openWhole(compaction, view)
   if (recordBytes === undefined) return view.lastOffset
   const cursor = new RecordCursor(view, recordBytes)
-  while (cursor.next()) {
+  // `openWhole` has checked the headers.
+  while (cursor.next(false)) {
     const turn = pace.spend(recordUnits + cursor.end - cursor.start)
     if (turn !== undefined) {
       await turn

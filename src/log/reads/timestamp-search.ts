@@ -209,7 +209,7 @@ export async function findInBatch(
   try {
     const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, offload)
     const record = new RecordCursor(view, recordBytes)
-    for (let count = 1; record.next(); count++) {
+    for (let count = 1; record.next(false); count++) {
       if (count % recordsPerTurn === 0) await nextTurn(timers)
       if (record.timestamp >= timestamp && record.offset >= logStartOffset) {
         return { timestamp: record.timestamp, offset: record.offset, leaderEpoch }

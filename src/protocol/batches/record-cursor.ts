@@ -62,8 +62,11 @@ export class RecordCursor {
     return this.#reader.bytes
   }
 
-  /** Moves to the next record; false behind the last one. */
-  next(): boolean {
+  /**
+   * Moves to the next record; false behind the last one. A caller that only looks for a record, and vouches for none, may
+   * leave the headers unchecked. Checking millions of them takes a tenth of a second.
+   */
+  next(checksHeaders = true): boolean {
     const reader = this.#reader
     if (this.#index === this.#count) {
       if (reader.position !== reader.end) throw new CorruptBatchError('Bytes are left after the last record')
@@ -84,7 +87,8 @@ export class RecordCursor {
     this.valueBytes = Math.max(-1, reader.varint())
     this.valueStart = reader.position
     if (this.valueBytes > 0) reader.skip(this.valueBytes)
-    skipHeaders(reader, this.end)
+    if (checksHeaders) skipHeaders(reader, this.end)
+    else if (reader.position < this.end) reader.position = this.end
     endRecord(reader, this.end, this.#index)
     this.#index++
     return true

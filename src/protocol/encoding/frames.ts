@@ -65,15 +65,19 @@ export function encodeRequest<F extends Fields>(
   return finishFrame(writer, message, version, body, message.isFlexible(version), isChecked)
 }
 
-/** A response as it goes on the wire, length first. Large record data in `body` is referenced, not copied. */
+/**
+ * A response as it goes on the wire, length first. Large record data in `body` is referenced, not copied. Throws
+ * `MessageTooLargeError` if the rest exceeds `maxBytes`.
+ */
 export function encodeResponse<F extends Fields>(
   message: Message<F> & { readonly apiKey: number },
   version: number,
   correlationId: number,
   body: InputOf<F>,
   isChecked = false,
+  maxBytes?: number,
 ): Buffer[] {
-  const writer = new Writer()
+  const writer = new Writer(undefined, maxBytes)
   writer.startFrame()
   writer.int32(correlationId)
   return finishFrame(writer, message, version, body, hasTagsInResponseHeader(message, version), isChecked)

@@ -6,6 +6,9 @@ import { textAt } from './recent-texts.ts'
 /** Strings are at most this many bytes on the wire, in either encoding. */
 export const maxStringBytes = 32767
 
+/** The length of a frame is an int32. */
+export const maxFrameBytes = 0x7fff_ffff
+
 /** Object budget of a message: a fixed allowance, plus one object per `bytesPerObject` bytes. */
 const freeObjects = 65_536
 const bytesPerObject = 8
@@ -15,7 +18,7 @@ const bytesPerObject = 8
  * written in a turn of the event loop, and its answer may take many times its memory; 100 MB of partition numbers would
  * be 25 million answers.
  */
-const maxElements = 250_000
+export const maxElements = 250_000
 
 /**
  * Reads Kafka's primitive types from one buffer, front to back. Nothing is read past the end and nothing is allocated
@@ -29,6 +32,10 @@ export class Reader {
   #position: number
   #objectsLeft: number
   #elementsLeft = maxElements
+  /** The bytes of all strings so far. */
+  textBytes = 0
+  /** A message with more is malformed. */
+  maxTextBytes = maxFrameBytes
 
   /** Reads `buffer` from `position` up to `end`, exclusive. */
   constructor(buffer: Buffer, position = 0, end = buffer.length) {
@@ -41,6 +48,11 @@ export class Reader {
   /** Buffer position of the next byte to read. */
   get position(): number {
     return this.#position
+  }
+
+  /** The elements of all arrays so far. */
+  get elementCount(): number {
+    return maxElements - this.#elementsLeft
   }
 
   get remaining(): number {
@@ -207,6 +219,12 @@ export class Reader {
     if (length === 0) return ''
     if (length > maxStringBytes) this.#badLength('String', length)
     const position = this.#take(length)
+    this.textBytes += length
+    if (this.textBytes > this.maxTextBytes) {
+      throw new MalformedRequestError(
+        `Message holds more than ${this.maxTextBytes} bytes of strings, a sixteenth of the heap`,
+      )
+    }
     return textAt(this.#buffer, position, length)
   }
 

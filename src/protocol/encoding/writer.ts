@@ -1,7 +1,8 @@
 import { AssertionError, asBuffer, assert, isUuid, keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
+import { MessageTooLargeError } from '../faults.ts'
 import { setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
 import { bytesOfOvergrown } from './long-strings.ts'
-import { maxStringBytes } from './reader.ts'
+import { maxFrameBytes, maxStringBytes } from './reader.ts'
 import type { EncodedArray } from './schema.ts'
 
 /** Longest string that is tried as ASCII, byte by byte, before Buffer's own encoder is asked. */
@@ -23,8 +24,11 @@ export class Writer {
   readonly #insertAt: number[] = []
   #insertedBytes = 0
 
-  /** `sizeHint`: bytes expected, without record data. */
-  constructor(sizeHint = 256) {
+  readonly #maxBytes: number
+
+  /** Both count the bytes without record data. A write beyond `maxBytes` throws `MessageTooLargeError`. */
+  constructor(sizeHint = 256, maxBytes = maxFrameBytes) {
+    this.#maxBytes = maxBytes
     this.#buffer = Buffer.allocUnsafe(sizeHint)
   }
 
@@ -208,6 +212,7 @@ export class Writer {
     if (isFlexible) this.uvarint(count + 1)
     else this.int32(count)
     this.#insert(chunks.map(asBuffer))
+    if (this.size > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
   }
 
   /** Begins a tagged field; the result goes to `endTag`. Record data has no place inside. */
@@ -238,7 +243,8 @@ export class Writer {
   #room(bytes: number): number {
     const position = this.#position
     if (position + bytes > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(Math.max(position + bytes, this.#buffer.length * 2))
+      if (position + bytes > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
+      const larger = Buffer.allocUnsafe(Math.min(this.#maxBytes, Math.max(position + bytes, this.#buffer.length * 2)))
       larger.set(this.#buffer.subarray(0, position))
       this.#buffer = larger
     }

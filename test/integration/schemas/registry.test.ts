@@ -377,6 +377,13 @@ test('a page of another site is rejected, and any host name is accepted', async 
   expect(await withHeaders({ host: 'schema-registry:8081' }).call('GET /subjects')).toEqual([])
 })
 
+test('a page whose own name leads to loopback is rejected', async () => {
+  const pageAt = (host: string) =>
+    new RegistryClient(broker.schemaRegistryUrl, { headers: { host, origin: `http://${host}` } })
+  expect(await pageAt('other.example:8081').error(register, avroRecord('a'))).toMatch(/^40301 Host 'other.example'/)
+  expect(await pageAt('localhost:8081').call('GET /subjects')).toEqual([])
+})
+
 test('reset() keeps the schemas, and reset({ schemas: true }) removes them without reusing their ids', async () => {
   const id = await registry.register('s', avroRecord('a'))
   await registry.call('PUT /mode', { mode: 'READONLY' })

@@ -41,6 +41,7 @@ import {
   type TopicImage,
 } from '../../../src/metadata/index.ts'
 import { type Answer, type ConnectionFacts, LoopScheduler } from '../../../src/network/index.ts'
+import { memoryLimitsFor } from '../../../src/platform/memory-limits.ts'
 import type { ErrorName } from '../../../src/protocol/index.ts'
 import {
   type Api,
@@ -580,7 +581,7 @@ export function harness(options: { readonly overrides?: Readonly<Record<string, 
       resetOffsets: async () => ({ ok: true, topics: new Map() }),
       deleteOffsets: async () => ({ ok: true, topics: new Map() }),
     },
-    platform: { clock: time.clock, timers: time.timers, random },
+    platform: { clock: time.clock, timers: time.timers, random, memory: memoryLimitsFor(2 ** 30, 2 ** 31) },
     log: loggerInto(logLines),
     metrics,
   })
