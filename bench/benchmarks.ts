@@ -84,6 +84,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     flags: 'seconds rows profile',
     load: () => import('./partitions/index.ts'),
   },
+  turns: {
+    summary: 'the ten valid inputs that hold the event loop longest',
+    flags: 'rows full',
+    load: () => import('./turns/index.ts'),
+  },
   'aged-logs': {
     summary: 'memory and longest turn of a log with many producers or segments',
     flags: 'full',

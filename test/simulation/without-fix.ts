@@ -4,14 +4,15 @@
  *     ROOKERY_WITHOUT_FIX=cron node --import ./test/simulation/without-fix.ts test/simulation/main.ts --procedures
  */
 import { registerHooks } from 'node:module'
+import { costlyFixes } from '../integration/limits/fixes.ts'
 import { fixes } from './procedures/fixes.ts'
 import { staleFixes } from './swarm/stale/fixes.ts'
 
 const name = process.env.ROOKERY_WITHOUT_FIX ?? ''
-const edits = name in fixes ? [fixes[name]!] : staleFixes[name]?.edits
+const edits = name in fixes ? [fixes[name]!] : (staleFixes[name] ?? costlyFixes[name])?.edits
 if (edits === undefined)
   throw new Error(
-    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes }).join(', ')}`,
+    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes, ...costlyFixes }).join(', ')}`,
   )
 
 registerHooks({

@@ -1,0 +1,282 @@
+/**
+ * The most costly valid requests of every API, built from the protocol's definitions. Each list of a request is filled up to
+ * the limits in several ways, while all other fields have the usual values of `simulation/boundaries/`. So a new API, or a new
+ * list in an old one, is covered without a change here.
+ */
+import type { ServedApi } from '../../../src/api/api.ts'
+import { auditRules } from '../../../src/api/audit/rules.ts'
+import { nodeApis } from '../../../src/api/index.ts'
+import { minResponseLimitBytes } from '../../../src/api/limits/request-limits.ts'
+import { maxElements } from '../../../src/protocol/encoding/reader.ts'
+import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
+import { inRange } from '../../../src/protocol/encoding/versions.ts'
+import { apis, encodeRequest, maxStringBytes } from '../../../src/protocol/index.ts'
+import { batchOf, nameFields, usualValues } from '../../simulation/boundaries/conversations.ts'
+import { type Known, requestOf } from '../../simulation/boundaries/requests.ts'
+import { range } from '../../support/clients/state-makers.ts'
+import { type CostlyInput, type CostlyNode, existing } from './costly-node.ts'
+
+/** Below the default of socket.request.max.bytes. */
+const maxRequestBytes = 96 * 2 ** 20
+/** Below the limit of text for the node's heap. */
+const acceptedTextBytes = 14 * 2 ** 20
+/** The reason of a closed connection must name one of the limits. */
+const limitText = /more than \d+ (elements|bytes)|more elements than its size allows/
+
+interface Filling {
+  /** Turns the usual value of an element, or of one of its fields, into that of the element with this index. */
+  vary(usual: unknown, field: Field, index: number): unknown
+  /** True if all elements are equal. */
+  readonly isRepeated?: true
+  /** Limits the number of elements by the size of their strings. */
+  readonly textBytes?: number
+  /** The list has this many elements, and its parent list is filled with distinct ones. */
+  readonly innerCount?: number
+  /** True if the element has a field that makes this filling differ from the others. */
+  suits?(field: Field): boolean
+}
+
+const isString = ({ kind }: Field) => kind === 'string'
+const isNullableList = ({ kind, nullable }: Field) => kind.startsWith('array') && nullable !== undefined
+
+function distinct(usual: unknown, { kind }: Field, index: number): unknown {
+  if (index === 0) return usual
+  if (kind === 'string') return `${usual ?? ''}-${index}`
+  if (kind === 'uuid') return `${index}`.padEnd(21, '_').concat('A')
+  return kind === 'int32' || kind === 'int64' ? index : usual
+}
+
+const fillings: Readonly<Record<string, Filling>> = {
+  'one that exists, repeated': { vary: (usual) => usual, isRepeated: true },
+  'one that is unknown, repeated': { vary: (usual, field) => distinct(usual, field, 999_999), isRepeated: true },
+  // The first ones exist.
+  'distinct ones': { vary: distinct },
+  // Work that is sliced in each of two nested lists may still all begin at once.
+  'distinct ones in each of many': { vary: distinct, innerCount: 499 },
+  // A null list means "all".
+  'all of one, repeated': {
+    vary: (usual, field) => (isNullableList(field) ? null : usual),
+    isRepeated: true,
+    suits: isNullableList,
+  },
+  'the longest strings': {
+    vary: (usual, field, index) => (isString(field) ? `${index}ā`.padEnd(maxStringBytes - 1, 'x') : usual),
+    textBytes: acceptedTextBytes,
+    suits: isString,
+  },
+  // One character outside Latin-1 doubles the heap of a string.
+  'the longest strings in the largest request': {
+    vary: (usual, field) => (isString(field) ? 'ā'.padEnd(maxStringBytes - 1, 'x') : usual),
+    isRepeated: true,
+    textBytes: maxRequestBytes,
+    suits: isString,
+  },
+}
+
+/** Every list of every API in each filling, in the API's newest version, or else in the newest that has the list. */
+export function costlyRequests(): CostlyInput[] {
+  return nodeApis.flatMap((served) => {
+    const { api, versions } = served
+    const inputs = listsOf(api.request.fields, versions.min, versions.max).flatMap(
+      ({ path, field, version, isNested }) =>
+        Object.entries(fillings)
+          .filter(([, { suits }]) => suits === undefined || partsOf(field, version).some(([, part]) => suits(part)))
+          .filter(([, { innerCount }]) => innerCount === undefined || isNested)
+          .map(([name, filling]) => ({
+            title: `${api.name} ${path.join('.')}: ${name}`,
+            send: (node: CostlyNode) => send(node, frameOf(node, served, version, path, filling)),
+          })),
+    )
+    const leavesState = auditRules.has(api.key) || api === apis.Metadata
+    return inputs.map((input, index) => ({ ...input, spoilsNode: leavesState && index === inputs.length - 1 }))
+  })
+}
+
+/** Requests whose cost does not come from the length of a list, or that come many at once. */
+export function otherCostlyRequests(): CostlyInput[] {
+  const servedOf = (name: string) => nodeApis.find(({ api }) => api.name === name)!
+  const together = (name: string, path: string[], count: number): CostlyInput => ({
+    title: `${name} ${path.join('.')}: distinct ones, on ${count} connections at once`,
+    async send(node) {
+      const served = servedOf(name)
+      const frame = frameOf(node, served, served.versions.max, path, fillings['distinct ones']!)
+      await Promise.all(range(count).map(() => send(node, frame)))
+    },
+  })
+  const listTransactions = (title: string, transactionalIdPattern: string): CostlyInput => ({
+    title: `ListTransactions: ${title}`,
+    async send({ client }) {
+      for (const id of range(20))
+        await client.request(apis.InitProducerId, 4, {
+          transactionalId: `${id}`.padEnd(45, 'x'),
+          transactionTimeoutMs: 1000,
+        })
+      await client.request(apis.ListTransactions, 2, {
+        stateFilters: [],
+        producerIdFilters: [],
+        transactionalIdPattern,
+      })
+    },
+  })
+  return [
+    together('Fetch', ['topics', 'partitions'], 6),
+    together('ListOffsets', ['topics', 'partitions'], 6),
+    together('DescribeGroups', ['groups'], 6),
+    listTransactions('the largest pattern', '(.?){999}'),
+    listTransactions('a short pattern with a huge program', '(.?){999}'.repeat(100)),
+    {
+      title: 'ConsumerGroupHeartbeat: a thousand large patterns of one member',
+      async send({ client }) {
+        const member = { groupId: 'patterns', memberId: 'GlkQn2BXTxC7Jm9aWq3c5w', rebalanceTimeoutMs: 60_000 }
+        for (let i = 0, memberEpoch = 0; i < 1000; i++) {
+          const subscribedTopicRegex = `${i}-.{999}.{999}.{999}.{900}`
+          const body = { ...member, memberEpoch, topicPartitions: [], subscribedTopicRegex }
+          const response = await client.request(apis.ConsumerGroupHeartbeat, 1, body)
+          if (response.errorCode !== 0) throw new Error(`Pattern ${i} was refused: ${response.errorMessage}`)
+          memberEpoch = response.memberEpoch
+        }
+      },
+    },
+  ]
+}
+
+async function send(node: CostlyNode, frame: readonly Buffer[]): Promise<void> {
+  const { program } = node.process
+  const logLength = program.stdout.length
+  const sizeBytes = await node.exchange(frame)
+  if (sizeBytes === undefined) {
+    const isLogged = () => limitText.test(program.stdout.slice(logLength))
+    await program.until(isLogged, 'it names the limit for which it closed the connection', 5000)
+  } else if (sizeBytes > minResponseLimitBytes) throw new Error(`The response has ${sizeBytes} bytes`)
+}
+
+interface List {
+  /** The names of the fields that lead to it. */
+  readonly path: readonly string[]
+  readonly field: Field
+  readonly version: number
+  /** True if it lies in the elements of another list. */
+  readonly isNested: boolean
+}
+
+function listsOf(
+  fields: Fields,
+  minVersion: number,
+  maxVersion: number,
+  parent: readonly string[] = [],
+  isNested = false,
+): List[] {
+  return Object.entries(fields).flatMap(([name, field]) => {
+    const [min, version] = [Math.max(minVersion, field.versions.min), Math.min(maxVersion, field.versions.max)]
+    if (min > version) return []
+    const path = [...parent, name]
+    return [
+      ...(field.kind.startsWith('array') ? [{ path, field, version, isNested }] : []),
+      ...listsOf(field.fields, min, version, path, field.kind === 'array'),
+    ]
+  })
+}
+
+/** The fields of a list's element. A plain element is its own only part, without a name. */
+function partsOf({ element, fields }: Field, version: number): [string | undefined, Field][] {
+  if (element !== undefined) return [[undefined, element]]
+  return Object.entries(fields).filter(([, { versions }]) => inRange(versions, version))
+}
+
+function frameOf(
+  node: CostlyNode,
+  served: ServedApi,
+  version: number,
+  path: readonly string[],
+  filling: Filling,
+  given: Known = {},
+): Buffer[] {
+  const { api } = served
+  const names = Object.fromEntries(nameFields.map((name) => [name, existing]))
+  const known: Known = {
+    ...usualValues(names, node.topicId),
+    ...{ name: existing, topic: existing, topicName: existing, topicNames: [existing], coordinatorKeys: [existing] },
+    ...{ subscribedTopicNames: [existing], records: batchOf(Date.now()), numPartitions: 1, replicationFactor: 1 },
+    ...{
+      maxWaitMs: 100,
+      minBytes: 1,
+      maxBytes: 2 ** 31 - 1,
+      partitionMaxBytes: 2 ** 20,
+      maxRecords: 500,
+      batchSize: 500,
+    },
+    ...{
+      resourceType: 2,
+      timestamp: 1n,
+      includeSynonyms: true,
+      includeDocumentation: true,
+      includeAuthorizedOperations: true,
+    },
+    ...{
+      resourceTypeFilter: 1,
+      patternTypeFilter: 1,
+      resourceNameFilter: null,
+      principalFilter: null,
+      hostFilter: null,
+    },
+    ...(api === apis.DeleteAcls ? { operation: 1, permissionType: 1 } : { operation: 3, permissionType: 3 }),
+    ...{ principal: 'User:a', host: '*', cursor: null, '.assignments': [], 'topics.assignments': [] },
+    ...(api === apis.Produce && { transactionalId: null }),
+    ...((api === apis.OffsetCommit || api === apis.JoinGroup) && { memberId: '' }),
+    ...(api === apis.OffsetFetch && { memberId: null }),
+  }
+  for (const [depth, name] of path.entries()) delete known[`${path[depth - 1] ?? ''}.${name}`]
+  Object.assign(known, given)
+  const request = requestOf(api.request.fields, version, known, (_path, usual, _boundaries) => usual)
+  let [holder, field] = [request, api.request.fields[path[0]!]!]
+  for (const [depth, name] of path.slice(1).entries()) {
+    const inner = holder[path[depth]!] ?? requestOf(field.fields, version, known, (_path, usual) => usual)
+    holder[path[depth]!] = inner
+    holder = (Array.isArray(inner) ? inner[0] : inner) as Known
+    field = field.fields[name]!
+  }
+  const parts = partsOf(field, version)
+  const usual = (holder[path.at(-1)!] as unknown[] | null)?.[0] ?? field.element?.default
+  // The first field that can vary names the element, and so does a topic's id. Others, such as an epoch, must stay valid.
+  const key = parts.find(([, part]) => distinct(0, part, 1) !== 0)?.[1]
+  const varies = (part: Field) => filling.suits?.(part) ?? (part === key || part.kind === 'uuid')
+  const varied = parts.filter(([, part]) => varies(part))
+  const elementAt = (index: number) => {
+    if (field.element !== undefined) return filling.vary(usual, field.element, index)
+    const element = { ...(usual as Known) }
+    for (const [name, part] of varied) element[name!] = filling.vary(element[name!], part, index)
+    return element
+  }
+  const first = elementAt(0)
+  if (filling.innerCount !== undefined) {
+    const inner = range(filling.innerCount).map(elementAt)
+    return frameOf(
+      node,
+      served,
+      version,
+      path.slice(0, -1),
+      { vary: distinct },
+      { [`${path.at(-2)}.${path.at(-1)}`]: inner },
+    )
+  }
+  const byElements = (maxElements - elementCountOf(request)) / (1 + elementCountOf(first))
+  const byText = (filling.textBytes ?? Number.POSITIVE_INFINITY) / (maxStringBytes * varied.length)
+  const encode = (count: number) => {
+    holder[path.at(-1)!] = range(count).map((index) => (filling.isRepeated ? first : elementAt(index)))
+    return encodeRequest(api.request, version, { correlationId: 1, clientId: 'costly' }, request as never)
+  }
+  // The reader allows one object for each 8 bytes, beyond a fixed number. Short elements reach that limit first.
+  const sizeOf = (count: number) => encode(count).reduce((sum, { length }) => sum + length, 0)
+  const elementBytes = (sizeOf(101) - sizeOf(1)) / 100
+  const isObject = field.element === undefined || !field.element.kind.startsWith('int')
+  const excess = (isObject ? 1 + elementCountOf(first, true) : 0) - elementBytes / 8
+  const byObjects = excess > 0 ? 65_000 / excess : Number.POSITIVE_INFINITY
+  return encode(Math.floor(Math.min(byElements, byText, byObjects, maxRequestBytes / elementBytes)))
+}
+
+/** The elements of all lists in a value. With `onlyObjects`, numbers are left out. */
+function elementCountOf(value: unknown, onlyObjects = false): number {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return 0
+  const own = Array.isArray(value) && !(onlyObjects && typeof value[0] === 'number') ? value.length : 0
+  return Object.values(value).reduce<number>((sum, each) => sum + elementCountOf(each, onlyObjects), own)
+}
