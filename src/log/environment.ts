@@ -38,6 +38,8 @@ export interface LogEnvironment {
   readonly producers: ProducerMemory
   readonly writeBehind: WriteBehind
   readonly journalLimits: JournalLimits
+  /** See `LogManagerSettings`. */
+  readonly maxCompactedBytes: number
   /** Other nodes may have copies of the logs. */
   readonly isInCluster: boolean
   /** A start goes on after a damaged journal or checkpoint. Not on a quorum's only voter, which may have no peer. */

@@ -114,6 +114,7 @@ export class LocalLog implements PartitionLog {
       segments,
       snapshotOffset,
       onSyncWanted: () => this.#flusher.request(),
+      onRewriteFailed: (error) => this.#health.failRewrite(error, () => this.#release('offline')),
     })
     this.#tail = environment.tailCache.openTail()
     const recent = new RecentAppends(environment.pageCache)

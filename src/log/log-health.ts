@@ -1,7 +1,7 @@
 import { messageOf, RookeryError, type TopicPartition } from '../base/index.ts'
 import { FileError, isOutOfFiles } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
-import { StorageError, storageErrorOf } from './errors.ts'
+import { DamagedSegmentError, StorageError, storageErrorOf } from './errors.ts'
 
 interface FailingLog extends TopicPartition {
   readonly directory: string
@@ -75,6 +75,17 @@ export class LogHealth {
     const failure = storageErrorOf(error, directory)
     if (this.isOnline) this.#failDirectory(failure)
     return failure
+  }
+
+  /**
+   * As `fail`, after half a truncation or half a swap of segments. A full disk usually leaves a log readable, but now a read
+   * would look for batches in the wrong file, and report damage. So `endReads` makes it answer with the storage error, until
+   * its directory has loaded it again.
+   */
+  failRewrite(error: unknown, endReads: () => void): void {
+    if (error instanceof DamagedSegmentError) return // `LocalLog.exclusive` reports it
+    this.fail(error)
+    if (this.isReadable) endReads()
   }
 
   /** As `fail`, but a lack of file descriptors fails only the request, because nothing was written. */

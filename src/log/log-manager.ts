@@ -74,6 +74,8 @@ export class DirectoryLogManager implements LogManager {
   #minFreePercent: number
   /** Creation and deletion of one partition come one after the other. Keys are in lower case: see `LetterCase`. */
   readonly #changes = new Map<string, Promise<unknown>>()
+  /** The latest run of `#checkDisks`. It may be loading logs, which must end before the directories are unlocked. */
+  #diskCheck: Promise<void> | undefined
   #clusterId = ''
   #isEmpty: boolean = true
   #listener: LogManagerListener | undefined
@@ -206,7 +208,10 @@ export class DirectoryLogManager implements LogManager {
       buffers.set(logs.reduce((sum, log) => sum + log.outsideBytes, 0))
       return producers.forgetIdle()
     })
-    this.#every(diskFullProbeIntervalMs, diskFullProbeIntervalMs, () => this.#reopenFullDisks())
+    this.#every(diskFullProbeIntervalMs, diskFullProbeIntervalMs, () => {
+      this.#diskCheck = this.#checkDisks()
+      return this.#diskCheck
+    })
     const { platform, share } = this.#environment
     // The first thread reports for all.
     if ((share?.index ?? 0) === 0)
@@ -425,6 +430,7 @@ export class DirectoryLogManager implements LogManager {
     this.#cleaner.stop()
     for (const timer of this.#timers) timer.cancel()
     await this.#scrubber.stop()
+    await this.#diskCheck
     await Promise.all(this.#changes.values())
     await this.#moves.stop()
     for (const directory of this.#directories) await directory.close(brokerEpoch ?? null, hasServed)
@@ -449,25 +455,37 @@ export class DirectoryLogManager implements LogManager {
     this.#environment.probe.offlineDirectories.value = this.#claims.unopened.size + offline.length
   }
 
-  /** Any other fault needs a person, and a restart. */
-  async #reopenFullDisks(): Promise<void> {
+  /** Never rejects: a directory that keeps failing must not keep the others offline. */
+  async #checkDisks(): Promise<void> {
     for (const directory of this.#directories) {
-      if (directory.isOnline)
-        await directory.files.keepReserve().catch((error: unknown) => directory.failIfAtFault(error))
-      const tiered = directory.replicas
-        .logs()
-        .flatMap(({ usedTiering }) => (usedTiering?.isAttached ? usedTiering : []))
-      if (tiered.length > 0) await freeUploaded(this.#environment.platform, directory, tiered, this.#minFreePercent)
-      if (!directory.canReopen) continue
-      await this.#moves.dropCopies(directory)
-      if (directory.isFull) await this.#freeSpace(directory)
-      if (!directory.canReopen || !(await directory.hasRoom())) continue
-      await directory.reopen()
-      const settle = (name: string) => this.#inTurn(name, () => this.#placement.settleReopened(directory, name))
-      await Promise.all(directory.replicas.names().map(settle))
-      this.#countOffline()
-      this.#listener?.onDirectoryOnline(directory.path)
+      if (this.#isClosed) return
+      await this.#checkDisk(directory).catch((error: unknown) =>
+        this.#environment.logger.warn({ directory: directory.path, error }, 'periodic log task failed'),
+      )
     }
+  }
+
+  /** Keeps space free, and reopens a directory that lacked space or file descriptors. Any other fault needs a restart. */
+  async #checkDisk(directory: LogDirectory): Promise<void> {
+    if (directory.isOnline)
+      await directory.files.keepReserve().catch((error: unknown) => directory.failIfAtFault(error))
+    const tiered = directory.replicas.logs().flatMap(({ usedTiering }) => (usedTiering?.isAttached ? usedTiering : []))
+    if (tiered.length > 0) await freeUploaded(this.#environment.platform, directory, tiered, this.#minFreePercent)
+    if (!directory.canReopen) return
+    await this.#moves.dropCopies(directory)
+    if (directory.isFull) await this.#freeSpace(directory)
+    if (!directory.canReopen) return
+    if (!(await directory.hasRoom())) {
+      // Retention can free the disk only with open logs. So closed ones are loaded without room, as at a start.
+      if (!directory.hasOnlyClosedLogs) return
+      await directory.files.releaseReserve()
+    }
+    if (this.#isClosed) return
+    await directory.reopen()
+    const settle = (name: string) => this.#inTurn(name, () => this.#placement.settleReopened(directory, name))
+    await Promise.all(directory.replicas.names().map(settle))
+    this.#countOffline()
+    if (!this.#isClosed) this.#listener?.onDirectoryOnline(directory.path)
   }
 
   /** Removes everything from a full disk that is due or expired, without waiting for the usual delays. */

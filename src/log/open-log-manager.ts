@@ -21,6 +21,7 @@ import { TailCache } from './reads/tail-cache.ts'
 import { HandlePool } from './segments/handle-pool.ts'
 import { IndexCache } from './segments/index-cache.ts'
 import { ReadBuffers } from './segments/read-buffers.ts'
+import { maxSegmentBytes } from './segments/segment.ts'
 
 /** Settings that have no Kafka key. Sizes are in bytes. */
 export interface LogManagerSettings {
@@ -34,6 +35,8 @@ export interface LogManagerSettings {
   readonly readBufferBytes: number
   /** Interval of the check whether a full disk has room again. */
   readonly diskFullProbeIntervalMs: number
+  /** The largest segment that compaction may write. */
+  readonly maxCompactedBytes: number
   readonly journal: Partial<JournalLimits>
 }
 
@@ -48,6 +51,7 @@ function defaultSettingsFor(threadCount: number): LogManagerSettings {
     indexCacheBytes: partOf(32 * 1024 * 1024),
     readBufferBytes: partOf(16 * 1024 * 1024),
     diskFullProbeIntervalMs: 5000,
+    maxCompactedBytes: maxSegmentBytes,
     // A start reads the journals of all threads into memory.
     journal: { maxFileBytes: partOf(defaultJournalLimits.maxFileBytes) },
   }
@@ -118,6 +122,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     tailCache,
     writeBehind: new WriteBehind(tailCache, platform.timers),
     journalLimits,
+    maxCompactedBytes: settings.maxCompactedBytes,
     indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),
     producers: new ProducerMemory(
       { clock: platform.clock, timers: platform.timers, heap, logger, probe },

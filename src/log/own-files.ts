@@ -20,7 +20,7 @@ const partitionFileName =
 const segmentFileExtension =
   /^(?:log\.(?:cleaned|swap|rookery-copy)|(?:txnindex|txnsum|snapshot)\.tmp|(?:log|index|timeindex|timecheck|txnindex|txnsum|snapshot)(?:\.deleted)?)$/
 const logDirectoryFileName =
-  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-(?:integrity|runs)|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
+  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint(?:\.ids)?|(?:log-move|replica-marks)-checkpoint|\.rookery-(?:integrity|runs|counters)|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
 const metadataLogFileName =
   /^(?:\d+\.(?:ldb|sst|log|dbtmp)|MANIFEST-\d+|CURRENT|LOCK|LOG(?:\.old)?|quorum-state(?:\.tmp)?)$/
 /** See `integrity/cut-records.ts`. */

@@ -6,6 +6,7 @@ import { partitionMetadataFile, readEpochs, writeEpochs } from './directory/chec
 import { checkPartitionEntries } from './directory/foreign-entries.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
+import { moveSegmentsAside } from './integrity/cut-records.ts'
 import { evidenceOfOrphan, evidenceWithoutSegments, type InspectedLog } from './integrity/evidence.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { applyRecovery, type InspectedSegment, inspectSegments } from './integrity/recovery.ts'
@@ -16,6 +17,7 @@ import type { LoadOptions } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
 import { replayProducers } from './producers/producer-replay.ts'
 import { ProducerState } from './producers/producer-state.ts'
+import { setAsideAdvice } from './removal/stray-logs.ts'
 import { PartitionFiles, segmentFileName } from './segments/partition-files.ts'
 import { Segment, unknownEnd } from './segments/segment.ts'
 import { finishReplacements } from './segments/segment-replacement.ts'
@@ -124,7 +126,6 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
   const { listed, marker, storedEpochs, epochs, recovered } = inspection
   let { segments } = inspection
   await removeOrphans(options, inspection)
-  for (const segment of inspection.deleted) await segment.remove()
   const sound = marker === 'damaged' ? undefined : marker
   const foundOffset = listed.segments[0] ?? -1
   let tiering =
@@ -145,10 +146,11 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
   const logStartOffset = tiering?.logStartOffset ?? Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
   // Epochs that were rebuilt from the batches begin at the first segment.
   if (sound !== undefined && epochs.epochAt(logStartOffset) < 0) epochs.load([...sound.epochs, ...epochs.entries])
-  if (logStartOffset > (segments.at(-1)?.endOffset ?? 0)) {
-    // A crash lost the end of the log, including deleted records below the log start.
+  if (logStartOffset <= foundEnd) {
+    for (const segment of inspection.deleted) await segment.remove()
+  } else {
     await options.doubt('cut', foundEnd)
-    for (const segment of segments.reverse()) await segment.remove()
+    await clearBelowLogStart(options, [...inspection.deleted, ...segments], logStartOffset)
     if (tiering !== undefined) await removeMarker(environment, directory)
     tiering = undefined
     segments = [Segment.empty(environment, directory, logStartOffset, environment.platform.clock.now())]
@@ -186,6 +188,27 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
   }
   const { highWatermark } = options
   return { segments, logStartOffset, highWatermark, epochs: epochs.entries, producers, snapshotOffset, tiering }
+}
+
+/**
+ * Takes all segments out of a log that ends below its stored log start. Usually their records are deleted ones: a crash has
+ * lost the unsynced end of the log after DeleteRecords, or has interrupted a follower that was starting over. But a log start
+ * without a topic id may be that of an earlier topic, and then nobody has deleted these records. The files can't tell the
+ * two apart, so the records are set aside: they are neither served nor lost.
+ */
+async function clearBelowLogStart(options: LoadOptions, segments: readonly Segment[], logStartOffset: Offset) {
+  const { environment, directory, isLogStartUnverified } = options
+  const withRecords = segments.filter(({ sizeBytes }) => sizeBytes > 0)
+  if (isLogStartUnverified === true && withRecords.length > 0) {
+    for (const segment of segments) segment.retire()
+    const keptIn = await moveSegmentsAside(environment, withRecords, 'log-start')
+    const logEndOffset = segments.at(-1)!.endOffset
+    environment.logger.warn(
+      { partition: basename(directory), logStartOffset, logEndOffset, keptIn, advice: setAsideAdvice },
+      'records set aside: the stored log start lies beyond them, and may be that of an earlier topic of this name',
+    )
+  }
+  for (const segment of segments) await segment.remove()
 }
 
 /** Empty if the file is damaged. Recovery then rebuilds the epochs from the batches. */

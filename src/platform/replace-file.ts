@@ -4,8 +4,16 @@ import type { Files } from './ports.ts'
 /**
  * Replaces the file `name` in `directory`, which exists, as a whole: after a crash it holds the old content or the new
  * one, never a part. Durable when it resolves. Throws `FileError`. One call at a time for a file.
+ *
+ * With `isDurable: false` nothing is synced, so a power loss may leave the old content, or a part of the new one.
  */
-export async function replaceFile(files: Files, directory: string, name: string, content: Uint8Array): Promise<void> {
+export async function replaceFile(
+  files: Files,
+  directory: string,
+  name: string,
+  content: Uint8Array,
+  { isDurable = true } = {},
+): Promise<void> {
   const path = join(directory, name)
   const temporary = `${path}.tmp`
   // Truncating a leftover would reach through a link of that name.
@@ -13,10 +21,10 @@ export async function replaceFile(files: Files, directory: string, name: string,
   const handle = await files.open(temporary, 'create')
   try {
     await handle.write([content], 0)
-    await handle.sync()
+    if (isDurable) await handle.sync()
   } finally {
     handle.closeSync()
   }
   await files.rename(temporary, path)
-  await files.syncDirectory(directory)
+  if (isDurable) await files.syncDirectory(directory)
 }

@@ -103,13 +103,13 @@ export async function verifyDirectory(
       findings.note(name, 'Skipped: the partition is being deleted or moved, or is a stray')
     }
   }
-  const tables: readonly (readonly [string, ReadonlyMap<string, number>])[] = [
+  const tables: readonly (readonly [string, Checkpoints['logStarts']])[] = [
     [recoveryPointFile, checkpoints.recoveryPoints],
     [logStartFile, checkpoints.logStarts],
     [highWatermarkFile, checkpoints.highWatermarks],
   ]
   for (const [file, offsets] of tables) {
-    const gone = [...offsets].filter(([name, offset]) => !known.has(name) && offset > 0).map(([name]) => name)
+    const gone = [...offsets].filter(([name, { offset }]) => !known.has(name) && offset > 0).map(([name]) => name)
     if (gone.length === 0) continue
     const shown = gone.slice(0, 3).join(', ') + (gone.length > 3 ? ` and ${gone.length - 3} more` : '')
     findings.note(file, `The checkpoint lists partitions that are not here: ${shown}; they may have been deleted since`)
@@ -122,11 +122,13 @@ export async function verifyPartition(
   checkpoints: Checkpoints,
   options: VerifyOptions,
 ): Promise<void> {
-  const known = knownOffsetsOf(checkpoints, folder.name)
+  // The verifier reports a damaged `partition.metadata` itself.
+  const topicId = await readPartitionMetadata(options.files, folder.path).catch(() => undefined)
+  const known = knownOffsetsOf(checkpoints, folder.name, topicId)
   const log = await readInspectedLog(options.files, folder.path, folder.files, known).catch((error: unknown) => {
     options.findings.fault(`${folder.name}/tiering-checkpoint`, messageOf(error))
   })
-  if (log !== undefined) await new PartitionVerifier(folder, checkpoints, log, options).run()
+  if (log !== undefined) await new PartitionVerifier(folder, checkpoints, known, log, options).run()
 }
 
 /** Offsets that no batch has. The verdict on them waits until the whole log has shown whether it was compacted. */
@@ -164,8 +166,14 @@ class PartitionVerifier {
   /** The checkpoint says so, the topic is internal, or a batch has fewer records than offsets. */
   #isCompacted: boolean
 
-  constructor(folder: PartitionFolder, checkpoints: Checkpoints, log: InspectedLog, options: VerifyOptions) {
-    this.#known = knownOffsetsOf(checkpoints, folder.name)
+  constructor(
+    folder: PartitionFolder,
+    checkpoints: Checkpoints,
+    known: KnownOffsets,
+    log: InspectedLog,
+    options: VerifyOptions,
+  ) {
+    this.#known = known
     this.#log = log
     this.#folder = folder
     this.#checkpoints = checkpoints

@@ -145,8 +145,13 @@ export class LogWriter {
     } else if (!isWritten) {
       this.#write(batch)
     }
-    this.#store.noteAppended(view, this.#config)
-    this.#state.note(view, this.#store.active, this.endOffset)
+    try {
+      this.#store.noteAppended(view, this.#config)
+      this.#state.note(view, this.#store.active, this.endOffset)
+    } catch (error) {
+      // An index or a table could not grow. The file has the batch but the LEO doesn't count it, so no append may follow.
+      throw this.#health.fail(error)
+    }
     const generation = this.#environment.pageCache.add(batch.length)
     if (generation !== this.#generation) this.#recent.begin(generation, this.endOffset)
     this.#generation = generation

@@ -17,6 +17,19 @@ interface CleanedLog {
   readonly signal: AbortSignal
 }
 
+/**
+ * The compacted form of some segments would be too large for the positions in an index. It can be larger than the original,
+ * because a batch that loses records is compressed again, at the topic's level.
+ */
+export class OversizedSegmentError extends Error {
+  constructor(path: string, maxBytes: number) {
+    super(
+      `Segment ${path} would have more than ${maxBytes} bytes after compaction, which compresses its batches again. ` +
+        "Raise the topic's compression.gzip.level, compression.lz4.level or compression.zstd.level",
+    )
+  }
+}
+
 /** A segment in the making, of batches that remain of others. Its log is a `.cleaned` file until it replaces them. */
 export class CleanedSegment {
   readonly segment: Segment
@@ -51,10 +64,13 @@ export class CleanedSegment {
     this.#file = environment.handles.file(`${this.segment.log.path}${cleanedSuffix}`)
   }
 
-  /** `batch` is one batch, copied or written when it resolves. */
+  /** `batch` is one batch, copied or written when it resolves. Throws `OversizedSegmentError`. */
   async append(batch: Buffer): Promise<void> {
-    if (this.#filled + batch.length > this.#buffer.length) await this.#flush()
     const { segment } = this
+    const { maxCompactedBytes } = this.#environment
+    if (segment.sizeBytes + batch.length > maxCompactedBytes)
+      throw new OversizedSegmentError(segment.log.path, maxCompactedBytes)
+    if (this.#filled + batch.length > this.#buffer.length) await this.#flush()
     segment.noteBatch(this.#view.moveTo(batch, 0), segment.sizeBytes, this.#log.config)
     segment.sizeBytes += batch.length
     if (batch.length > this.#buffer.length) await this.#write(batch)
@@ -71,10 +87,15 @@ export class CleanedSegment {
     this.#file.discard()
   }
 
-  /** Tries to remove the file. The next start removes any leftover. */
+  /** Gives up a segment that has not been offered to its log. */
   async abandon(): Promise<void> {
     this.#file.discard()
     this.segment.retire()
+    await this.removeFile()
+  }
+
+  /** Tries to remove the `.cleaned` file, if it still has that name. The next start removes any leftover. */
+  async removeFile(): Promise<void> {
     await removeOwnFile(this.#environment, this.#file.path).catch(() => {})
   }
 

@@ -61,6 +61,8 @@ export interface Compaction {
   readonly diskUser: DiskUser
   /** Total size of the read and write buffers. */
   readonly bufferBytes: number
+  /** False if each segment is to be rewritten by itself. */
+  readonly mayMerge: boolean
 }
 
 export interface CompactionResult {
@@ -76,8 +78,9 @@ export interface CompactionResult {
  * Cleans one log in two passes. The first finds the last offset of each key in the dirty part, until memory is full.
  * The second rewrites every segment up to there through `BatchFilter`, and merges small neighbours.
  *
- * Throws the signal's reason if the log aborts it, and `DamagedSegmentError` for a damaged batch. After any error the
- * replaced segments are valid and the others are unchanged.
+ * Throws the signal's reason if the log aborts it, `DamagedSegmentError` for a damaged batch, and `OversizedSegmentError`.
+ * After any error the replaced segments are valid and the others are unchanged. A segment is never skipped: its old records
+ * would be current again once a later segment has lost their tombstones.
  */
 export async function compact(compaction: Compaction): Promise<CompactionResult> {
   const { environment, log, plan } = compaction
@@ -93,7 +96,8 @@ export async function compact(compaction: Compaction): Promise<CompactionResult>
   const transactions = { aborted: new AbortedWindow(aborted), open: new Set<number>() }
   const unreadable = { count: 0 }
   let writtenBytes = 0
-  for (const group of groupSegments(segments, segmentsEnd, log.config)) {
+  const groups = compaction.mayMerge ? groupSegments(segments, segmentsEnd, log.config) : segments.map((each) => [each])
+  for (const group of groups) {
     writtenBytes += await rewriteGroup(compaction, keys, group, nowMs, transactions, unreadable)
   }
   const readBytes = environment.probe.cleanerReadBytes.value - readBefore
@@ -205,7 +209,11 @@ async function rewriteGroup(
     await cleaned.abandon()
     throw error
   }
-  await log.replaceSegments(group, cleaned.segment, filter.deletionsEnd)
+  await log.replaceSegments(group, cleaned.segment, filter.deletionsEnd).catch(async (error: unknown) => {
+    // The file may be what has filled the disk.
+    await cleaned.removeFile()
+    throw error
+  })
   environment.probe.cleanerWrittenBytes.value += cleaned.segment.sizeBytes
   return cleaned.segment.sizeBytes
 }

@@ -6,6 +6,7 @@ import type { DiskUser } from '../disk/disk-types.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { DamagedSegmentError } from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
+import { OversizedSegmentError } from './cleaned-segment.ts'
 import { CleanerPace } from './cleaner-pace.ts'
 import { type CleaningPlan, planCleaning } from './cleaning-plan.ts'
 import { type CompactionResult, compact, type LogInCleaning } from './compaction.ts'
@@ -47,6 +48,8 @@ export class LogCleaner {
   readonly #uncleanable = new WeakSet<LocalLog>()
   /** Logs whose last compaction freed little space. */
   readonly #fruitless = new WeakSet<LocalLog>()
+  /** Logs in which a group of segments has grown too large. Their next compaction merges none. */
+  readonly #oversized = new WeakSet<LocalLog>()
   #settings: CleanerSettings
   #running: Promise<void> | undefined
   #isStopped: boolean = false
@@ -130,7 +133,8 @@ export class LogCleaner {
     const result = await this.#guarded(log, async (view) => {
       const plan = await planCleaning(view, trustedNow(clock))
       if (plan?.isDue !== true) return undefined
-      const compaction = await this.#compact(view, plan, this.#diskUserOf(log))
+      const compaction = await this.#compact(view, plan, this.#diskUserOf(log), !this.#oversized.has(log))
+      this.#oversized.delete(log)
       if (compaction.writtenBytes > maxFruitfulPart * compaction.readBytes) this.#fruitless.add(log)
       else this.#fruitless.delete(log)
       await log.noteCleaned(compaction.endOffset)
@@ -169,7 +173,7 @@ export class LogCleaner {
     }
   }
 
-  #compact(log: LogInCleaning, plan: CleaningPlan, diskUser: DiskUser): Promise<CompactionResult> {
+  #compact(log: LogInCleaning, plan: CleaningPlan, diskUser: DiskUser, mayMerge: boolean): Promise<CompactionResult> {
     const { logCleanerDedupeBufferSize, logCleanerIoBufferLoadFactor, logCleanerIoBufferSize } = this.#settings
     const map = new OffsetMap({
       hash: this.#hash,
@@ -178,7 +182,7 @@ export class LogCleaner {
     })
     const environment = this.#environment
     const { pace } = this
-    return compact({ environment, log, plan, map, pace, diskUser, bufferBytes: logCleanerIoBufferSize })
+    return compact({ environment, log, plan, map, pace, diskUser, mayMerge, bufferBytes: logCleanerIoBufferSize })
   }
 
   async #guarded<T>(log: LocalLog, work: (view: LogInCleaning) => Promise<T>): Promise<T | undefined> {
@@ -187,7 +191,9 @@ export class LogCleaner {
     } catch (error) {
       const { topic, partition } = log
       const isBeingMended = error instanceof Error && error.cause instanceof DamagedSegmentError
-      if (error instanceof FileError || isBeingMended || !log.isOnline) {
+      const mayFitUnmerged = error instanceof OversizedSegmentError && !this.#oversized.has(log)
+      if (mayFitUnmerged) this.#oversized.add(log)
+      if (error instanceof FileError || isBeingMended || mayFitUnmerged || !log.isOnline) {
         this.#logger.warn({ topic, partition, error: messageOf(error) }, 'log cannot be compacted now')
         return undefined
       }

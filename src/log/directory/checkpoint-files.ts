@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isUuid, type LeaderEpoch, type Offset, type Uuid, zeroUuid } from '../../base/index.ts'
+import { isUuid, type LeaderEpoch, type Uuid, zeroUuid } from '../../base/index.ts'
 import { type Files, nextTurn, replaceFile, type Timers } from '../../platform/index.ts'
 import { crc32c } from '../../protocol/index.ts'
 import type { EpochEntry } from '../epoch-cache.ts'
@@ -16,7 +16,7 @@ export const partitionMetadataFile = 'partition.metadata'
  * A wrong offset would delete records or serve uncommitted ones, so these checkpoints end with a checksum. It has the form
  * of a partition that can't exist, which Kafka's format allows and older releases drop.
  */
-const offsetFiles: readonly string[] = [recoveryPointFile, highWatermarkFile, logStartFile, cleanerFile]
+export const offsetFiles: readonly string[] = [recoveryPointFile, highWatermarkFile, logStartFile, cleanerFile]
 const checksumEntry = 'crc32c 9999999999 '
 
 const maxCheckpointBytes = 256 * 1024 * 1024
@@ -58,10 +58,11 @@ export function writeLines(
   name: string,
   lines: readonly string[],
   version = 0,
+  options?: { readonly isDurable: boolean },
 ): Promise<void> {
   const entries = offsetFiles.includes(name) && lines.length > 0 ? [...lines, checksumEntryOf(lines)] : lines
   const all = [version, entries.length, ...entries, ...(version === 0 ? [] : [checksumOf(lines)])]
-  return replaceFile(files, directory, name, Buffer.from(`${all.join('\n')}\n`))
+  return replaceFile(files, directory, name, Buffer.from(`${all.join('\n')}\n`), options)
 }
 
 function checksumOf(lines: readonly string[]): string {
@@ -74,23 +75,6 @@ function checksumEntryOf(lines: readonly string[]): string {
 
 export function damagedLine(path: string, line: string): StorageError {
   return new StorageError(`Checkpoint ${path} is damaged at line '${line.slice(0, 100)}'`, path)
-}
-
-/** Offsets by partition name (`orders-0`), as `topic partition offset` lines. Throws `StorageError` on a damaged file. */
-export async function readOffsets(files: Files, directory: string, name: string): Promise<Map<string, Offset>> {
-  const path = join(directory, name)
-  const offsets = new Map<string, Offset>()
-  for (const line of await readLines(files, path)) {
-    const match = /^(\S+) (\d{1,10}) (\d{1,16})$/.exec(line)
-    if (match === null) throw damagedLine(path, line)
-    offsets.set(`${match[1]}-${match[2]}`, Number(match[3]))
-  }
-  return offsets
-}
-
-/** The lines that `readOffsets` reads. */
-export function offsetLines(values: ReadonlyMap<string, Offset>): string[] {
-  return [...values].map(([name, value]) => lineOf(name, value))
 }
 
 const linesPerTurn = 1000
@@ -109,7 +93,8 @@ export async function linesInTurns<Value>(
   return lines
 }
 
-function lineOf(name: string, value: Offset | string): string {
+/** The line `<topic> <partition> <value>` for the partition `name`. */
+export function lineOf(name: string, value: string): string {
   const dash = name.lastIndexOf('-')
   return `${name.slice(0, dash)} ${name.slice(dash + 1)} ${value}`
 }

@@ -4,7 +4,8 @@ import type { LogEnvironment } from '../environment.ts'
 import type { SyncNotes } from '../integrity/sync-notes.ts'
 import { type DirectoryFiles, ownsEntry } from '../log-share.ts'
 import { cleanerFile, highWatermarkFile, linesInTurns, logStartFile, recoveryPointFile } from './checkpoint-files.ts'
-import { type CheckpointedOffsets, readCheckpointedOffsets } from './known-offsets.ts'
+import { type CheckpointedOffsets, isOfOtherTopic, readCheckpointedOffsets } from './known-offsets.ts'
+import { type CheckpointLine, textOfLine } from './offset-checkpoints.ts'
 import { mayCopyGaps, type ReplicaMarks } from './replica-marks.ts'
 import type { Replicas, StoredOffsets } from './replicas.ts'
 
@@ -49,8 +50,9 @@ export class Checkpoints {
     for (const kind of ['recoveryPoints', 'logStarts', 'highWatermarks', 'cleanedOffsets'] as const) {
       // An older release stores too high a start for a tiered log, and only the load can recognize it.
       // A crash in a truncation leaves too high a cleaned offset, which shows only until the log has grown again.
-      const isWrong = ([name, offset]: [string, Offset]) =>
+      const isWrong = ([name, { offset, topicId }]: [string, CheckpointLine]) =>
         isUnknown(name) ||
+        isOfOtherTopic({ offset, topicId }, replicas.get(name)?.topicId) ||
         (kind === 'logStarts' && offset > (replicas.log(name)?.logStartOffset ?? offset)) ||
         (kind === 'cleanedOffsets' && offset > (replicas.log(name)?.cleanedOffset ?? offset))
       if ([...stored[kind]].some(isWrong)) await this[kind].run()
@@ -105,9 +107,14 @@ export class Checkpoints {
   #checkpoint(file: string, offsetOf: (offsets: StoredOffsets) => Offset, notes?: SyncNotes): Coalesced {
     const { environment, path, files, replicas, guard } = this.#options
     const write = async () => {
-      const offsets = new Map<string, Offset>()
-      for (const [name, stored] of replicas.stored()) if (offsetOf(stored) >= 0) offsets.set(name, offsetOf(stored))
-      const lines = await linesInTurns(environment.platform.timers, offsets)
+      const byName = new Map<string, CheckpointLine>()
+      for (const [name, stored, topicId] of replicas.stored()) {
+        const offset = offsetOf(stored)
+        // A faulty replica has not compared such a log start with its log yet, so the line stays without an id.
+        const isUnverified = file === logStartFile && stored.isLogStartUnverified === true
+        if (offset >= 0) byName.set(name, { offset, topicId: isUnverified ? undefined : topicId })
+      }
+      const lines = await linesInTurns(environment.platform.timers, byName, textOfLine)
       await files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, lines)
     }
     const save = notes === undefined ? write : () => notes.replaceBy(write)

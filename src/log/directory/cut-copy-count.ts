@@ -64,8 +64,8 @@ export class CutCopyCount {
   async #mayHoldMore(watched: Watched): Promise<boolean> {
     const { copy } = watched
     if (copy.cause === 'damaged' && this.#live.isBeingRepaired(partitionName(copy))) return false
-    // Its records are below the log start, but nobody has asked to delete them.
-    if (copy.cause === 'tiering-off') return true
+    // Its records are below the log start, but nobody is known to have deleted them.
+    if (copy.cause === 'tiering-off' || copy.cause === 'log-start') return true
     watched.contents ??= await this.#read(copy.path)
     const { topicId, last } = watched.contents
     if (last === 'none') return false

@@ -11,14 +11,15 @@ import {
   cleanerFile,
   highWatermarkFile,
   logStartFile,
+  offsetFiles,
   readLines,
-  readOffsets,
   recoveryPointFile,
   writeLines,
 } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
 import { hasNotedRuns } from './earlier-runs.ts'
 import { isMarkedWithJournal, markJournal } from './meta-properties.ts'
+import { readOffsets, writeOffsetLines } from './offset-checkpoints.ts'
 import { marksFile, ReplicaMarks } from './replica-marks.ts'
 
 /** Kafka's marker of a clean shutdown. It holds the broker epoch. */
@@ -56,10 +57,12 @@ export function directoryFiles(
     environment.logger.warn({ directory, reason }, 'log directory may have lost records')
     return markInDoubt()
   }
-  const saveLines: DirectoryFiles['saveLines'] = ({ name, version, isRemovedIfEmpty }, lines) =>
-    isRemovedIfEmpty && lines.length === 0
+  const saveLines: DirectoryFiles['saveLines'] = ({ name, version, isRemovedIfEmpty }, lines) => {
+    if (offsetFiles.includes(name)) return writeOffsetLines(files, directory, name, lines)
+    return isRemovedIfEmpty && lines.length === 0
       ? remove(join(directory, name))
       : writeLines(files, directory, name, lines, version)
+  }
   // Nothing says which partitions had records in the damaged commit.
   const markAllForRepair = async (): Promise<void> => {
     const marks = new ReplicaMarks({ saveLines }, environment.platform.timers, (write) => write())

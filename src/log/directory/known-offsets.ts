@@ -1,8 +1,9 @@
 /** Reads what a log directory has recorded about its logs. A start, `log repair` and `log verify` all begin here. */
-import type { Offset } from '../../base/index.ts'
+import type { Offset, Uuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
 import { raiseBySyncNotes } from '../integrity/sync-notes.ts'
-import { cleanerFile, highWatermarkFile, logStartFile, readOffsets, recoveryPointFile } from './checkpoint-files.ts'
+import { cleanerFile, highWatermarkFile, isOneBitFrom, logStartFile, recoveryPointFile } from './checkpoint-files.ts'
+import { type CheckpointLine, readOffsets } from './offset-checkpoints.ts'
 import { type Marks, marksFile, readMarks } from './replica-marks.ts'
 
 /** The recorded offsets of one log. */
@@ -11,6 +12,8 @@ export interface KnownOffsets {
   readonly recoveryPoint: Offset
   /** -1 if the checkpoint has no entry. */
   readonly logStartOffset: Offset
+  /** The line of the log start has no topic id, so it may have been written for an earlier topic of this name. */
+  readonly isLogStartUnverified?: boolean | undefined
   /** -1 if the checkpoint has no entry. */
   readonly highWatermark: Offset
   /** Compaction may have left gaps below this offset; -1 if it never ran. */
@@ -20,7 +23,7 @@ export interface KnownOffsets {
 /** Contents of the four checkpoints, by partition name. The recovery points include the sync notes. */
 export type CheckpointedOffsets = Record<
   'recoveryPoints' | 'logStarts' | 'highWatermarks' | 'cleanedOffsets',
-  ReadonlyMap<string, Offset>
+  ReadonlyMap<string, CheckpointLine>
 >
 
 /** The records of a directory that no node has open. */
@@ -56,13 +59,26 @@ export async function readKnownDirectory(
   return { ...offsets, marks: await orEmpty(readMarks(files, directory), marksFile.name, onUnreadable) }
 }
 
-export function knownOffsetsOf(stored: CheckpointedOffsets, name: string): KnownOffsets {
-  return {
-    recoveryPoint: stored.recoveryPoints.get(name) ?? 0,
-    logStartOffset: stored.logStarts.get(name) ?? -1,
-    highWatermark: stored.highWatermarks.get(name) ?? -1,
-    cleanedOffset: stored.cleanedOffsets.get(name) ?? -1,
+/** Leaves out the lines of other topics. `topicId` is the one in the partition's directory; undefined if that is unreadable. */
+export function knownOffsetsOf(stored: CheckpointedOffsets, name: string, topicId: Uuid | undefined): KnownOffsets {
+  const lineIn = (lines: ReadonlyMap<string, CheckpointLine>) => {
+    const line = lines.get(name)
+    return line === undefined || isOfOtherTopic(line, topicId) ? undefined : line
   }
+  const logStart = lineIn(stored.logStarts)
+  return {
+    recoveryPoint: lineIn(stored.recoveryPoints)?.offset ?? 0,
+    logStartOffset: logStart?.offset ?? -1,
+    isLogStartUnverified: logStart !== undefined && logStart.topicId === undefined,
+    highWatermark: lineIn(stored.highWatermarks)?.offset ?? -1,
+    cleanedOffset: lineIn(stored.cleanedOffsets)?.offset ?? -1,
+  }
+}
+
+/** `partition.metadata` has no checksum, so an id that differs from the line's in one bit is the same id. */
+export function isOfOtherTopic(line: CheckpointLine, topicId: Uuid | undefined): boolean {
+  if (line.topicId === undefined || topicId === undefined) return false
+  return line.topicId !== topicId && !isOneBitFrom(line.topicId, topicId)
 }
 
 async function orEmpty<T>(

@@ -14,7 +14,7 @@ import { type LoadedLog, loadPartition } from '../partition-loader.ts'
 import { countingDown } from '../probe.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { FolderRemover } from '../removal/folder-remover.ts'
-import { PartitionFiles } from '../segments/partition-files.ts'
+import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
 import { readPartitionMetadata } from './checkpoint-files.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
 import { type CheckpointedOffsets, type KnownOffsets, knownOffsetsOf } from './known-offsets.ts'
@@ -35,6 +35,9 @@ interface LoadHint extends KnownOffsets {
   /** Checkpoints were removed, so a recovery point of 0 does not show that nothing was synced. */
   readonly hasLostMarks?: boolean
 }
+
+/** `topicId` is the one in the partition's folder; undefined if it can't be read. */
+type HintFor = (name: string, topicId: Uuid | undefined) => LoadHint
 
 interface LoadingDirectory extends LogHost {
   readonly journal: Journal
@@ -73,9 +76,9 @@ export class Loader {
     const { environment, defaultConfig: config } = this.#options
     const { recoveryPoints, highWatermarks } = stored
     const hadRecords = [...recoveryPoints, ...highWatermarks]
-      .filter(([name, offset]) => offset > 0 && ownsEntry(environment.share, name))
+      .filter(([name, { offset }]) => offset > 0 && ownsEntry(environment.share, name))
       .map(([name]) => name)
-    const hintFor = (name: string) => ({ ...knownOffsetsOf(stored, name), config, hasLostMarks })
+    const hintFor: HintFor = (name, topicId) => ({ ...knownOffsetsOf(stored, name, topicId), config, hasLostMarks })
     return this.#loadAll(isClean, (name) => recoveryPoints.has(name), new Set(hadRecords), hintFor)
   }
 
@@ -93,9 +96,14 @@ export class Loader {
   /** Tries again to load a faulty replica. */
   reload(name: string, hint?: LoadHint): Promise<void> {
     const { replicas, defaultConfig: config } = this.#options
-    const { recoveryPoint, highWatermark, cleanedOffset, logStartToStore } = replicas.fault(name)!.offsets
-    const stored = { recoveryPoint, highWatermark, cleanedOffset, logStartOffset: logStartToStore, config }
-    return this.#loadOrFail(name, false, hint ?? stored)
+    const { recoveryPoint, highWatermark, cleanedOffset, logStartToStore, isLogStartUnverified } =
+      replicas.fault(name)!.offsets
+    const logStart = { logStartOffset: logStartToStore, isLogStartUnverified }
+    return this.#loadOrFail(
+      name,
+      false,
+      () => hint ?? { recoveryPoint, highWatermark, cleanedOffset, ...logStart, config },
+    )
   }
 
   /** Opens an empty log. It has no files until its first append. */
@@ -109,7 +117,7 @@ export class Loader {
     isClean: boolean,
     wasHere: (name: string) => boolean,
     hadRecords: Iterable<string>,
-    hintFor: (name: string) => LoadHint,
+    hintFor: HintFor,
   ): Promise<void> {
     const { environment, logger, directory, replicas } = this.#options
     const { path, marks, remover } = directory
@@ -128,7 +136,7 @@ export class Loader {
     this.#isLoading = true
     try {
       await countingDown(environment.probe.partitionsToRecover, names.length, (step) =>
-        forEachBounded(names, maxConcurrentLogs, (name) => this.#loadOrFail(name, isClean, hintFor(name)).then(step)),
+        forEachBounded(names, maxConcurrentLogs, (name) => this.#loadOrFail(name, isClean, hintFor).then(step)),
       )
       if (directory.isIntact) await this.#saveDoubts()
     } finally {
@@ -138,15 +146,17 @@ export class Loader {
     if (!isClean) await environment.platform.files.syncDirectory(path)
   }
 
-  async #loadOrFail(name: string, isClean: boolean, hint: LoadHint): Promise<void> {
+  async #loadOrFail(name: string, isClean: boolean, hintFor: HintFor): Promise<void> {
     const { environment, logger, directory, replicas } = this.#options
     try {
-      await this.#load(name, isClean, hint)
+      await this.#load(name, isClean, hintFor)
       // The folder was half made, and is gone.
       if (replicas.fault(name) !== undefined) replicas.remove(name)
     } catch (error) {
       if (!(error instanceof StorageError) || error.cause !== undefined) throw storageErrorOf(error, directory.path)
-      const topicId = (await this.#topicIdOf(name)) ?? hint.topicId
+      const storedId = await this.#topicIdOf(name)
+      const hint = hintFor(name, storedId)
+      const topicId = storedId ?? hint.topicId
       const offsets = { ...hint, logStartToStore: hint.logStartOffset }
       if (error instanceof JournalLossError)
         return replicas.fail(name, { state: 'awaiting-repair', error, topicId, offsets })
@@ -169,13 +179,14 @@ export class Loader {
     return { endOffset: last.endOffset, leaderEpoch: last.leaderEpoch }
   }
 
-  async #load(name: string, isClean: boolean, hint: LoadHint): Promise<void> {
+  async #load(name: string, isClean: boolean, hintFor: HintFor): Promise<void> {
     const { environment, directory: host } = this.#options
     const { marks } = host
     const { files } = environment.platform
     const directory = join(host.path, name)
     if (marks.get(name).awaitsRepair) throw new JournalLossError(host.path, name)
     const topicId = await readPartitionMetadata(files, directory)
+    const hint = hintFor(name, topicId)
     const doubt = async (reason: DoubtReason, endOffset: Offset, gapOffset?: Offset) => {
       if (endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)) return
       marks.doubt(name, reason)
@@ -183,7 +194,9 @@ export class Loader {
       if (host.isIntact) await this.#saveDoubts()
     }
     if (topicId === undefined) {
-      const hasLog = (await PartitionFiles.list(files, directory)).segments.length > 0
+      const { segments } = await PartitionFiles.list(files, directory)
+      // A first append that could not open `partition.metadata` leaves only an empty segment.
+      const hasLog = hint.recoveryPoint > 0 ? segments.length > 0 : await hasRecords(files, directory, segments)
       // An earlier start that found the file missing has removed the marker of the clean shutdown.
       const wasRefused = marks.get(name).doubt === 'damaged'
       if (hasLog && (isClean || hint.recoveryPoint > 0 || hint.hasLostMarks === true || wasRefused)) {
@@ -194,7 +207,10 @@ export class Loader {
       return await host.remover.keepUnidentified(name)
     }
     const { topicId: markedId = topicId, damagedSegment: checkFrom } = marks.get(name)
-    if (markedId !== topicId) marks.doubt(name, 'files-missing')
+    if (markedId !== topicId) {
+      marks.doubt(name, 'files-missing')
+      marks.forgetProgress(name)
+    }
     const loaded = await loadPartition({ ...hint, environment, directory, isClean, checkFrom, doubt })
     marks.endCheck(name)
     this.#open(name, topicId, loaded, hint.config, hint.cleanedOffset)

@@ -1,5 +1,5 @@
 import { basename, join, sep } from 'node:path'
-import { type BrokerEpoch, forEachBounded, type Uuid } from '../../base/index.ts'
+import { type BrokerEpoch, type Deferred, deferred, forEachBounded, type Uuid } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { FileError, isOutOfFiles } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -41,6 +41,9 @@ interface LogDirectoryOptions {
  * One log directory, with the replicas in it. With several threads, each has one for its own replicas. It is online until
  * a write or sync fails, and then offline with all its logs. If the disk is only full, they can be read, and `reopen`
  * replaces them with new logs. `docs/internals/data-directory.md` lists the files.
+ *
+ * Invariant: a directory that is online again is in the same state as one that never failed. Replicas are deleted, trimmed
+ * and moved away while their checkpoints can't be written, so `reopen` stores every checkpoint before the directory is online.
  */
 export class LogDirectory implements LogHost {
   readonly path: string
@@ -64,7 +67,14 @@ export class LogDirectory implements LogHost {
   #error: StorageError | undefined
   #isIntact = false
   #isMarkedIntact = false
-  #isReopening = false
+  /** Set while `reopen` runs. */
+  #reopening: Deferred<void> | undefined
+  /** True during the last step of `reopen`, which writes although the directory is still offline. */
+  #isSavingState = false
+  /** The deletions that are changing files. They never reject. */
+  readonly #deletions = new Set<Promise<unknown>>()
+  /** Partitions whose deletion has failed, so their folders may still be there. `reopen` removes those. */
+  readonly #undeleted = new Set<string>()
   #needsRestart = false
   #cleanMarker: string | undefined
 
@@ -78,7 +88,8 @@ export class LogDirectory implements LogHost {
     this.onDamage = onDamage
     const logger = environment.logger.child({ directory: path })
     const files = environment.share?.filesOf(path) ?? directoryFiles(environment, path)
-    const guard = (write: () => Promise<void>, file = path) => this.#write(write, file, this.isFull)
+    const guard = (write: () => Promise<void>, file = path) =>
+      this.#write(write, file, this.isFull || this.#isSavingState)
     this.#logger = logger
     this.disk = environment.diskOf(path)
     this.files = files
@@ -89,7 +100,7 @@ export class LogDirectory implements LogHost {
     const { marks, syncNotes } = this
     this.checkpoints = new Checkpoints({ environment, path, files, replicas: this.#replicas, marks, syncNotes, guard })
     this.#journal = this.#newJournal()
-    this.notes = new MoveNotes(files, (write) => this.guard(write))
+    this.notes = new MoveNotes(files, (write) => this.#write(write, path, this.#isSavingState))
     this.remover = new FolderRemover(environment, logger, this)
     this.strays = new StrayFolders(environment, logger, path)
     this.#loader = new Loader({ environment, logger, directory: this, replicas: this.#replicas, defaultConfig })
@@ -207,7 +218,7 @@ export class LogDirectory implements LogHost {
     await loaded.abandon()
   }
 
-  /** Lowers the checkpoints of a damaged replica to its last sound batch, cuts it there, and loads the rest. */
+  /** Cuts a damaged replica after its last sound batch, lowers its checkpoints to there, and loads the rest. */
   async repair(name: string, isEligible: boolean): Promise<void> {
     const fault = this.#replicas.fault(name)!
     const end = soundEndOf(fault.error)
@@ -218,15 +229,17 @@ export class LogDirectory implements LogHost {
       highWatermark: Math.min(fault.offsets.highWatermark, endOffset),
       cleanedOffset: Math.min(fault.offsets.cleanedOffset, endOffset),
       logStartToStore: end === undefined ? -1 : fault.offsets.logStartToStore,
+      isLogStartUnverified: fault.offsets.isLogStartUnverified,
     }
-    this.#replicas.fail(name, { ...fault, offsets })
     this.marks.doubt(name, 'damaged')
+    await this.marks.save()
+    await this.remover.cutDamaged(name, fault.error)
+    if (end === undefined) this.#replicas.remove(name)
+    else this.#replicas.fail(name, { ...fault, offsets })
     this.marks.endCheck(name)
     await this.marks.save()
     await this.checkpoints.saveAll()
-    await this.remover.cutDamaged(name, fault.error)
-    if (end === undefined) this.#replicas.remove(name)
-    else await this.reload(name)
+    if (end !== undefined) await this.reload(name)
     this.#environment.probe.repairs.value++
   }
 
@@ -239,7 +252,11 @@ export class LogDirectory implements LogHost {
       await Promise.all([this.checkpoints.saveAll(), this.marks.save(), this.notes.set(name, note)])
       return await work()
     } finally {
-      if (this.#replicas.stateOf(name) === 'arriving') this.#replicas.remove(name)
+      if (this.#replicas.stateOf(name) === 'arriving') {
+        this.#replicas.remove(name)
+        // The lines of the log must go again. If that fails, the directory is offline, and `reopen` stores them.
+        await this.checkpoints.saveAll().catch(() => {})
+      }
     }
   }
 
@@ -282,6 +299,14 @@ export class LogDirectory implements LogHost {
     const replica = this.#replicas.get(name)
     if (replica === undefined) return true
     if (!admit(this.#environment, targetOf(name, replica), removal)) return false
+    const deletion = this.#deleteAdmitted(name, delayMs)
+    const ended = deletion.catch(() => this.#undeleted.add(name))
+    this.#deletions.add(ended)
+    await deletion.finally(() => this.#deletions.delete(ended))
+    return true
+  }
+
+  async #deleteAdmitted(name: string, delayMs: number): Promise<void> {
     const log = this.#replicas.log(name)
     const wasOnDisk = log?.hasFiles ?? true
     this.#replicas.remove(name)
@@ -292,7 +317,7 @@ export class LogDirectory implements LogHost {
     const folder = join(this.path, name)
     const remove = async () => {
       if (wasOnDisk) await this.remover.removeFolder(folder, name, delayMs)
-      else if (log?.hasFolder) await this.remover.removeUnsynced(name)
+      else if (log?.hasFolder) await this.remover.removeAtOnce(name)
       // An offline directory removes its journal before it takes another append.
       if (this.isOnline && journal === this.#journal) await fence?.()
       if (hadMarks) await this.marks.save()
@@ -301,7 +326,6 @@ export class LogDirectory implements LogHost {
       if (log === undefined || log.cleanedOffset >= 0) await this.checkpoints.cleanedOffsets.run()
     }
     await this.#write(remove, folder, true)
-    return true
   }
 
   /** Takes an open or faulty replica out of use, and keeps its folder under another name. Throws `StorageError`. */
@@ -380,9 +404,15 @@ export class LogDirectory implements LogHost {
     return this.files.hasRoom(this.#replicas.logs().reduce((sum, log) => sum + log.behindBytes, 0))
   }
 
+  /** True if it has logs, and none can be read or trimmed: after a lack of file descriptors, or after a failed `reopen`. */
+  get hasOnlyClosedLogs(): boolean {
+    const logs = this.#replicas.logs()
+    return logs.length > 0 && logs.every((log) => !log.isReadable)
+  }
+
   /** True while it is offline only for lack of space. Deletion and retention go on then, with their checkpoints. */
   get isFull(): boolean {
-    return this.#error?.isDiskFull === true && this.canReopen && !this.#isReopening
+    return this.#error?.isDiskFull === true && this.canReopen && this.#reopening === undefined
   }
 
   /**
@@ -396,12 +426,21 @@ export class LogDirectory implements LogHost {
 
   /** True if the directory is being reopened, and has the partition in any state. */
   isReopening(name: string): boolean {
-    return this.#isReopening && this.#replicas.stateOf(name) !== 'none'
+    return this.#reopening !== undefined && this.#replicas.stateOf(name) !== 'none'
+  }
+
+  /** A replica must not be removed while `reopen` loads it: a failed `reopen` would bring it back. Never rejects. */
+  async whenReopenEnds(): Promise<void> {
+    await this.#reopening?.promise
   }
 
   /** Opens every log anew, as after a crash at this moment. Throws if the disk fails again. */
   async reopen(): Promise<void> {
-    this.#isReopening = true
+    // The load must not find a folder that is about to be renamed.
+    while (this.#deletions.size > 0) await Promise.all(this.#deletions)
+    if (!this.canReopen) throw this.#error
+    const reopening = deferred<void>()
+    this.#reopening = reopening
     const before = new Map(this.#replicas.allOpened().map(([name, { log }]) => [name, log]))
     let undo: (() => void) | undefined
     try {
@@ -409,16 +448,16 @@ export class LogDirectory implements LogHost {
       await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind())
       await this.#journal.close()
       for (const log of before.values()) await log.abandon()
+      for (const name of this.#undeleted) await this.remover.removeAtOnce(name)
+      this.#undeleted.clear()
       undo = this.#replicas.beginReopen()
       const isWanted = (number: number) => ownsJournalFile(this.#environment.share, number)
       await replayJournal(this.#environment, this.path, { isWanted })
       await this.files.markJournal(false)
       this.#journal = this.#newJournal()
       await this.#loader.reopen(before)
+      await this.#saveState()
       this.#error = undefined
-      // The fault may have come between a truncation and its checkpoint.
-      if (this.#replicas.logs().some((log) => log.cleanedOffset >= log.logEndOffset))
-        await this.checkpoints.cleanedOffsets.run()
       this.#logger.info({ partitions: this.#replicas.logs().length }, 'log directory is online again')
     } catch (error) {
       if (undo !== undefined) for (const log of this.#replicas.logs()) await log.abandon()
@@ -426,7 +465,23 @@ export class LogDirectory implements LogHost {
       this.#noteFault(storageErrorOf(error, this.path))
       throw error
     } finally {
-      this.#isReopening = false
+      this.#reopening = undefined
+      reopening.resolve()
+    }
+  }
+
+  /** Makes every checkpoint equal to memory. Otherwise a line of a deleted partition would stay until the next start. */
+  async #saveState(): Promise<void> {
+    this.#isSavingState = true
+    try {
+      await this.checkpoints.saveAll()
+      // Other partitions' deletions go on changing these two, and don't save them for a directory that is offline.
+      while (this.notes.hasUnsavedChanges || this.marks.hasUnsavedChanges) {
+        await this.notes.save()
+        await this.marks.save()
+      }
+    } finally {
+      this.#isSavingState = false
     }
   }
 

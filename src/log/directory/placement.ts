@@ -10,7 +10,7 @@ import { LetterCase } from './letter-case.ts'
 import type { LogDirectory } from './log-directory.ts'
 import { checkNotOlder } from './metadata-check.ts'
 import { type LogMoves, maxMovableNameLength } from './moving/log-moves.ts'
-import { dropNotes, supersede } from './moving/move-settlement.ts'
+import { dropNotes, removeSecondCopy } from './moving/move-settlement.ts'
 import type { ReplicaIntegrity } from './replica-integrity.ts'
 import type { OpenReplica } from './replicas.ts'
 
@@ -164,6 +164,7 @@ export class Placement {
   /** Removes logs of this name with another topic id. In a failed directory, this happens at the latest when it is back. */
   async #discardOthers(name: string, spec: LogSpec): Promise<void> {
     for (const directory of this.#directories) {
+      if (directory.isReopening(name)) await directory.whenReopenEnds()
       const found = directory.replicas.get(name)
       if (found === undefined || mayHave(directory, name, spec)) continue
       const { isOnline } = directory
@@ -216,6 +217,7 @@ export class Placement {
     this.letterCase.delete(name)
     let isDeleted = true
     for (const directory of this.#directories) {
+      if (directory.isReopening(name)) await directory.whenReopenEnds()
       if (!directory.replicas.has(name)) continue
       if ((await remove(directory).catch((error) => failures.push(error))) !== true) isDeleted = false
     }
@@ -223,13 +225,16 @@ export class Placement {
     if (failures.length > 0) throw failures[0]
   }
 
-  /** Deletes a replica of a reopened directory if it was replaced meanwhile, or belongs to an earlier topic. */
+  /** Removes a replica of a reopened directory if it was replaced meanwhile, or belongs to an earlier topic. */
   async settleReopened(directory: LogDirectory, name: string): Promise<void> {
     const { topicId, state } = directory.replicas.get(name) ?? {}
     if (topicId === undefined) return
     if (topicId !== (this.#topicIds.get(name) ?? topicId)) return void (await directory.deleteUnassigned(name, 0))
     const kept = this.#directories.find((other) => other !== directory && other.replicas.log(name)?.topicId === topicId)
-    if (state === 'open' && kept !== undefined) await supersede(name, directory, kept)
+    if (kept === undefined) return
+    // Only a loaded log can be compared with the one that is in use.
+    if (state === 'outdated') await directory.guard(() => directory.reload(name))
+    if (directory.replicas.log(name) !== undefined) await removeSecondCopy(name, directory, kept)
   }
 }
 

@@ -164,6 +164,11 @@ export class ReplicaMarks {
     this.#set(name, { scrubbedMs })
   }
 
+  /** The upload and the scrub were those of another log of this name. */
+  forgetProgress(name: string): void {
+    this.#set(name, { uploadedOffset: undefined, scrubbedMs: undefined })
+  }
+
   // Replicas that come and go
 
   noteAssigned(name: string, assignment: Assignment): void {
@@ -181,7 +186,8 @@ export class ReplicaMarks {
    */
   noteDeleted(name: string): boolean {
     this.forgetTopicId(name)
-    this.#set(name, { uploadedOffset: undefined, assignment: undefined })
+    this.#set(name, { assignment: undefined })
+    this.forgetProgress(name)
     return this.#set(name, { damagedSegment: undefined, awaitsRepair: undefined, gapOffset: undefined })
   }
 
@@ -190,9 +196,13 @@ export class ReplicaMarks {
     if (this.#marks.delete(name)) this.#changes++
   }
 
+  get hasUnsavedChanges(): boolean {
+    return this.#savedChanges < this.#changes
+  }
+
   /** Makes all changes so far durable. Writes nothing if there are none, unless `always`. */
   async save(always = false): Promise<void> {
-    if (always || this.#savedChanges < this.#changes) await this.#saves.run()
+    if (always || this.hasUnsavedChanges) await this.#saves.run()
   }
 
   /** Undefined removes a mark. Returns true if anything changed. */

@@ -29,8 +29,10 @@ import type { TopicConfig } from '../../config/index.ts'
 import type { DamagedSegmentError, StorageError } from '../errors.ts'
 import type { LogEnd } from '../integrity/last-batch.ts'
 import type { LocalLog } from '../local-log.ts'
+import type { KnownOffsets } from './known-offsets.ts'
 
-export type StoredOffsets = Pick<LocalLog, 'recoveryPoint' | 'logStartToStore' | 'highWatermark' | 'cleanedOffset'>
+export type StoredOffsets = Pick<LocalLog, 'recoveryPoint' | 'logStartToStore' | 'highWatermark' | 'cleanedOffset'> &
+  Pick<KnownOffsets, 'isLogStartUnverified'>
 
 export interface OpenReplica {
   readonly state: 'open'
@@ -128,10 +130,11 @@ export class Replicas {
     return [...this.allOpened(), ...this.faults()].map(([name]) => name)
   }
 
-  /** The offsets of every replica that has files here. */
-  *stored(): Iterable<readonly [string, StoredOffsets]> {
-    for (const [name, replica] of this.#entries) if ('log' in replica && replica.log.hasFiles) yield [name, replica.log]
-    for (const [name, replica] of this.#entries) if ('error' in replica) yield [name, replica.offsets]
+  /** The name, offsets and topic id of every replica that has files here. */
+  *stored(): Iterable<readonly [string, StoredOffsets, Uuid | undefined]> {
+    for (const [name, replica] of this.#entries)
+      if ('log' in replica && replica.log.hasFiles) yield [name, replica.log, replica.log.topicId]
+    for (const [name, replica] of this.#entries) if ('error' in replica) yield [name, replica.offsets, replica.topicId]
   }
 
   open(name: string, log: LocalLog): OpenReplica {

@@ -3,8 +3,9 @@ import { Coalesced } from '../../base/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { DirectoryFiles, LinesFile, OpenedDirectory } from '../log-share.ts'
 import { Mutex } from '../mutex.ts'
-import { readLines } from './checkpoint-files.ts'
+import { offsetFiles, readLines } from './checkpoint-files.ts'
 import { directoryFiles } from './directory-files.ts'
+import { readOffsetLines } from './offset-checkpoints.ts'
 
 type Environment = Pick<LogEnvironment, 'platform' | 'logger' | 'scheduler'>
 
@@ -79,7 +80,10 @@ export class SharedDirectory {
     const writes = new Coalesced(async () => {
       // A thread that has saved nothing yet keeps its lines of the previous run.
       if (!isRead) {
-        const stored = await readLines(this.#environment.platform.files, join(this.#path, file.name), file.version)
+        const { files } = this.#environment.platform
+        const stored = offsetFiles.includes(file.name)
+          ? await readOffsetLines(files, this.#path, file.name)
+          : await readLines(files, join(this.#path, file.name), file.version)
         for (const [thread, lines] of Map.groupBy(stored, (line) => this.#threadOfLine(line))) {
           if (!byThread.has(thread)) byThread.set(thread, lines)
         }

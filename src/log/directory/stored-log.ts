@@ -97,7 +97,8 @@ async function openWholeLogs(files: Files, path: string): Promise<ReadableLog[]>
     const place = kind === 'directory' && isWanted(name) ? parsePartitionName(name) : undefined
     if (place === undefined) continue
     const topicId = (await unlessDamaged(readPartitionMetadata(files, join(directory, name)))) ?? null
-    const { cleanedOffset: _, ...offsets } = knownOffsetsOf(checkpointed, name)
+    const { logStartOffset, highWatermark, recoveryPoint } = knownOffsetsOf(checkpointed, name, topicId ?? undefined)
+    const offsets = { logStartOffset, highWatermark, recoveryPoint }
     const ranges = journal.partitions.find((each) => each.name === name && each.topicId === topicId)?.ranges ?? []
     const known = {
       kind: 'log' as const,

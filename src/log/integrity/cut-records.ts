@@ -31,6 +31,7 @@ export type CutCause =
   | 'damaged'
   | 'truncated'
   | 'tiering-off'
+  | 'log-start'
   | 'repaired'
   | 'journal'
   | 'metadata'
@@ -125,6 +126,26 @@ export async function keepRecords(
   return kept
 }
 
+/**
+ * Moves the `.log` files of a log whose segments are all retired, durably, and returns their new directory. That needs no room for a
+ * copy. The oldest goes first, so after a crash the rest of the log still ends where it did.
+ */
+export async function moveSegmentsAside(
+  environment: Environment & Pick<LogEnvironment, 'handles'>,
+  segments: readonly Segment[],
+  cause: CutCause,
+): Promise<string> {
+  const { files } = environment.platform
+  const { directory } = segments[0]!
+  const kept = await makeCutDirectory(environment, dirname(directory), cause, basename(directory))
+  await copyTopicId(environment, directory, kept)
+  await environment.handles.whenClosedIn(directory)
+  for (const { logName } of segments) await renameOwn(files, join(directory, logName), join(kept, logName))
+  for (const parent of [kept, directory]) await files.syncDirectory(parent)
+  environment.onCut?.(kept)
+  return kept
+}
+
 /** Removes a copy that failed, whose original is still whole, and throws `error`. Each attempt would otherwise take more space. */
 async function abandon(environment: Environment, kept: string | undefined, error: unknown): Promise<never> {
   // The caller reports the first fault of the disk.
@@ -140,7 +161,8 @@ async function copyTopicId({ platform: { files } }: Environment, from: string, t
 
 /**
  * Cuts the directory of a partition that is not loaded at `end`, and returns where the rest is kept. Without `end`
- * nothing stays. The caller has lowered the recovery point to `end.segment`, so a crash leaves at most a torn tail.
+ * nothing stays. The caller lowers the recovery point only afterwards. If it did so first and the cut failed, the next start
+ * would take the damage for a torn tail, and delete all later segments without a copy.
  */
 export async function cutPartition(
   environment: Environment,

@@ -9,17 +9,15 @@ import {
   cleanerFile,
   highWatermarkFile,
   leaderEpochFile,
-  offsetLines,
   partitionMetadataFile,
   partitionMetadataText,
   readEpochs,
-  readOffsets,
   readPartitionMetadata,
   recoveryPointFile,
-  writeLines,
 } from '../directory/checkpoint-files.ts'
 import { damagedCheckpoints, directoryFiles } from '../directory/directory-files.ts'
 import { type KnownDirectory, knownOffsetsOf, readKnownDirectory } from '../directory/known-offsets.ts'
+import { readOffsets, writeOffsets } from '../directory/offset-checkpoints.ts'
 import { ReplicaMarks } from '../directory/replica-marks.ts'
 import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
@@ -156,11 +154,11 @@ export async function executeRepair(
         continue
       }
       const { partition, end } = repair
+      const hasRest = end !== null && repair.cutBytes > 0
+      done.push(hasRest ? { ...repair, keptIn: await cutPartition(environment, path, end, 'repaired') } : repair)
       await lower(files, directory, recoveryPointFile, partition, end?.segment ?? 0)
       await lower(files, directory, highWatermarkFile, partition, end?.endOffset ?? 0)
       await lower(files, directory, cleanerFile, partition, end?.endOffset ?? 0)
-      const hasRest = end !== null && repair.cutBytes > 0
-      done.push(hasRest ? { ...repair, keptIn: await cutPartition(environment, path, end, 'repaired') } : repair)
     }
     for (const name of names) marks.stopAwaitingRepair(name)
     await marks.save()
@@ -176,9 +174,10 @@ function readSoundRecords(files: Files, directory: string): Promise<KnownDirecto
 }
 
 async function lower(files: Files, directory: string, file: string, name: string, offset: Offset): Promise<void> {
-  const offsets = await readOffsets(files, directory, file)
-  if ((offsets.get(name) ?? 0) > offset)
-    await writeLines(files, directory, file, offsetLines(offsets.set(name, offset)))
+  const lines = await readOffsets(files, directory, file)
+  const line = lines.get(name)
+  if (line !== undefined && line.offset > offset)
+    await writeOffsets(files, directory, file, lines.set(name, { ...line, offset }))
 }
 
 /** Maps the verdicts on a partition to actions. A repair is meant for the only copy, so it judges as one node does. */
@@ -190,11 +189,12 @@ async function planPartition(
   { acceptsLoss = false, topicIds }: RepairChoices,
 ): Promise<PartitionRepair[]> {
   const directory = join(logDirectory, partition)
-  const offsets = knownOffsetsOf(known, partition)
+  const storedId = await readPartitionMetadata(files, directory).catch(ifDamaged(undefined))
+  const offsets = knownOffsetsOf(known, partition, storedId)
   const { recoveryPoint } = offsets
   const { awaitsRepair, doubt, damagedSegment, uploadedOffset = -1 } = known.marks.get(partition) ?? {}
   const wasSynced = recoveryPoint > 0 || awaitsRepair
-  if ((await readPartitionMetadata(files, directory).catch(ifDamaged(undefined))) === undefined) {
+  if (storedId === undefined) {
     const cause = 'its partition.metadata is missing or damaged'
     const topicId = topicIds?.get(parsePartitionName(partition)?.topic ?? '')
     if (topicId !== undefined) return [{ partition, action: 'identify', topicId, cause }]

@@ -15,7 +15,8 @@ import { join } from 'node:path'
 import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import { FileError, type FileHandle, type Files, isDiskFull } from '../../platform/index.ts'
 import { crc32 } from '../../protocol/index.ts'
-import { offsetLines, readOffsets, recoveryPointFile, writeLines } from '../directory/checkpoint-files.ts'
+import { recoveryPointFile } from '../directory/checkpoint-files.ts'
+import { type CheckpointLine, readOffsets, writeOffsets } from '../directory/offset-checkpoints.ts'
 import type { LogShare } from '../log-share.ts'
 import { isSyncNotesFile, type Remover, removeOwnFile } from '../own-files.ts'
 
@@ -107,18 +108,19 @@ export class SyncNotes {
 export async function raiseBySyncNotes(
   files: Files,
   directory: string,
-  offsets: Map<string, Offset>,
-): Promise<Map<string, Offset>> {
+  lines: Map<string, CheckpointLine>,
+): Promise<Map<string, CheckpointLine>> {
   for (const path of await notesIn(files, directory)) {
     const content = (await files.readFile(path, maxFileBytes)) ?? Buffer.alloc(0)
     for (let at = 0; at + nameAt <= content.length; at += slotBytes) {
       const slot = content.subarray(at, at + nameAt + content.readUInt16LE(at + nameAt - 2))
       if (slot.length === nameAt || slot.readUInt32LE(0) !== crc32(slot.subarray(4))) continue
       const name = slot.toString('latin1', nameAt)
-      offsets.set(name, Math.max(offsets.get(name) ?? 0, slot.readDoubleLE(4)))
+      const line = lines.get(name)
+      lines.set(name, { ...line, offset: Math.max(line?.offset ?? 0, slot.readDoubleLE(4)) })
     }
   }
-  return offsets
+  return lines
 }
 
 /** Moves the notes of an earlier run into the checkpoint. A full disk starts without them. */
@@ -127,8 +129,8 @@ export async function adoptSyncNotes(environment: Remover, directory: string): P
   const paths = await notesIn(files, directory)
   if (paths.length === 0) return
   const stored = await readOffsets(files, directory, recoveryPointFile)
-  const lines = offsetLines(await raiseBySyncNotes(files, directory, stored))
-  await writeLines(files, directory, recoveryPointFile, lines).catch((error: unknown) => {
+  const lines = await raiseBySyncNotes(files, directory, stored)
+  await writeOffsets(files, directory, recoveryPointFile, lines).catch((error: unknown) => {
     if (!isDiskFull(error)) throw error
   })
   for (const path of paths) await removeOwnFile(environment, path)

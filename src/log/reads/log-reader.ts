@@ -261,8 +261,8 @@ export class LogReader {
     find: (log: SearchedLog) => Promise<TimestampAndOffset | undefined>,
   ): Promise<TimestampAndOffset | undefined> {
     const store = this.#store
-    this.#health.requireReadable()
     await store.rewriting
+    this.#health.requireReadable()
     const segments = store.segments.slice()
     const { rewrites } = store
     let found: TimestampAndOffset | undefined

@@ -7,7 +7,7 @@ import type { LogEnvironment } from '../environment.ts'
 import { EpochMismatchError, type StorageError, soundEndOf } from '../errors.ts'
 import { cutPartition } from '../integrity/cut-records.ts'
 import { deletedNameOf, removeOwnDirectory, removeOwnFile, renameOwn } from '../own-files.ts'
-import { PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
+import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
 
 /** Limit on concurrent removals. Deleting thousands of partitions makes as many folders due a minute later. */
 const maxConcurrent = 4
@@ -69,8 +69,8 @@ export class FolderRemover {
     return removeOwnDirectory(this.#environment, renamed)
   }
 
-  /** Removes a folder without acknowledged records. Foreign entries move aside with it, so that the name is free. */
-  async removeUnsynced(name: string): Promise<void> {
+  /** Removes a folder without acknowledged records, or one of a deleted partition, at once. Foreign entries move aside with it, so that the name is free. */
+  async removeAtOnce(name: string): Promise<void> {
     const { files } = this.#environment.platform
     const { path } = this.#directory
     if ((await files.kindOf(join(path, name))) !== 'directory') return
@@ -87,8 +87,7 @@ export class FolderRemover {
     const path = join(this.#directory.path, name)
     const { files } = this.#environment.platform
     const { segments } = await PartitionFiles.list(files, path)
-    const stats = await Promise.all(segments.map((base) => files.stat(join(path, segmentFileName(base, 'log')))))
-    if (stats.every((stat) => !stat?.sizeBytes)) return await this.removeUnsynced(name)
+    if (!(await hasRecords(files, path, segments))) return await this.removeAtOnce(name)
     await this.#environment.handles.whenClosedIn(path)
     const keptIn = await cutPartition(this.#environment, path, undefined, 'truncated')
     this.#logger.warn({ partition: name, keptIn }, 'log without a topic id moved away')

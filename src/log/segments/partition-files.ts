@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 /** The names of a segment's files, and the listing of a partition's directory by those names. */
 import type { Offset } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
@@ -74,4 +75,10 @@ export class PartitionFiles {
   has(baseOffset: Offset, extension: string): boolean {
     return this.#offsets.get(extension)?.has(baseOffset) === true
   }
+}
+
+/** True unless all of the segments with these base offsets are empty. */
+export async function hasRecords(files: Files, directory: string, baseOffsets: readonly Offset[]): Promise<boolean> {
+  const stats = await Promise.all(baseOffsets.map((base) => files.stat(join(directory, segmentFileName(base, 'log')))))
+  return stats.some((stat) => (stat?.sizeBytes ?? 0) > 0)
 }

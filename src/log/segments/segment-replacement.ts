@@ -14,7 +14,8 @@ export const cleanedSuffix = '.cleaned'
 const swapSuffix = '.swap'
 
 /**
- * Replaces `old` with `cleaned`, whose log is durable under its `.cleaned` name. Returns the files to remove later.
+ * Replaces `old` with `cleaned`, whose log is durable under its `.cleaned` name. `onReplaced` gets the old files as soon
+ * as they may be removed: if the disk fills in a later step, they are what frees it.
  *
  * After a crash the file names decide: a start removes `.cleaned` files, and finishes these steps for a `.swap` file.
  * Each step is durable before the next begins.
@@ -23,7 +24,8 @@ export async function replaceSegments(
   environment: LogEnvironment,
   old: readonly Segment[],
   cleaned: Segment,
-): Promise<readonly string[]> {
+  onReplaced: (paths: readonly string[]) => void,
+): Promise<void> {
   const { files } = environment.platform
   const { directory } = cleaned
   const { path } = cleaned.log
@@ -36,11 +38,11 @@ export async function replaceSegments(
     renamed.push(...(await segment.renameToDeleted(segment === old[0] ? inheritedExtensions : [])))
   }
   await files.syncDirectory(directory)
+  onReplaced(renamed)
   // A start removes the indexes beside a swap file, so a crash leaves no torn one.
   await cleaned.storeIndexes()
   await renameOwn(files, `${path}${swapSuffix}`, path)
   await files.syncDirectory(directory)
-  return renamed
 }
 
 /**

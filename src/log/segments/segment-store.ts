@@ -30,6 +30,7 @@ export class SegmentStore {
   #host: LogHost
   readonly #topicId: Uuid
   readonly #onSyncWanted: () => void
+  readonly #onRewriteFailed: (error: unknown) => void
   readonly #segments: Segment[]
   /** The last of `#segments`. Appends don't touch the array. */
   #active: Segment | undefined
@@ -38,7 +39,13 @@ export class SegmentStore {
   #sizeBytes = 0
   #rewrites = 0
   #rewriting: Promise<unknown> | undefined
+  /**
+   * Oldest first. A segment counts as rolled until its indexes are stored. Before that they exist only in memory, so the
+   * cache of indexes must not get the segment: it could drop them.
+   */
   #rolled: RolledSegment[] = []
+  /** The compacted segment that is being put in place. Its indexes are not stored yet either. */
+  #replacement: Segment | undefined
   #newFiles: PooledFile[] = []
   #changedNames = 0
   #syncedNames = 0
@@ -55,12 +62,15 @@ export class SegmentStore {
     readonly snapshotOffset: Offset
     /** Too many files are open in the node: one with unsynced bytes can be closed once they are synced. */
     readonly onSyncWanted: () => void
+    /** A truncation or a compaction has failed halfway, so the files no longer match the segments. No read has resumed yet. */
+    readonly onRewriteFailed: (error: unknown) => void
   }) {
     this.#environment = options.environment
     this.#host = options.host
     this.#directory = options.directory
     this.#topicId = options.topicId
     this.#onSyncWanted = options.onSyncWanted
+    this.#onRewriteFailed = options.onRewriteFailed
     this.#segments = options.segments
     this.#hasFiles = options.segments.length > 0
     this.#hasFolder = this.#hasFiles
@@ -117,7 +127,8 @@ export class SegmentStore {
 
   /** The closed segments, up to the first one that waits for a sync to store its indexes and snapshot. */
   get closed(): readonly Segment[] {
-    const open = this.#rolled[0]?.segment
+    // Retention may have removed a rolled segment before its sync.
+    const open = this.#rolled.find(({ segment }) => this.has(segment))?.segment
     return this.#segments.slice(0, open === undefined ? -1 : this.#segments.indexOf(open))
   }
 
@@ -142,7 +153,7 @@ export class SegmentStore {
   /** Marks the indexes of `segment` as recently used, so that the cache keeps them longer. */
   touchIndexes(segment: Segment): void {
     if (segment === this.#active || segment.indexes === undefined || !this.has(segment)) return
-    if (this.#rolled.some((rolled) => rolled.segment === segment)) return
+    if (segment === this.#replacement || this.#rolled.some((rolled) => rolled.segment === segment)) return
     this.#environment.indexCache.touch(segment)
   }
 
@@ -176,10 +187,16 @@ export class SegmentStore {
     const { handles, platform } = this.#environment
     this.#hasFolder = true
     platform.files.makeDirectorySync(this.directory)
-    // Both files can be opened, or nothing has changed.
     const segment = this.#createSegment(baseOffset)
     const metadata = handles.file(join(this.directory, partitionMetadataFile))
-    metadata.writeSync([partitionMetadataText(this.#topicId)], 0)
+    try {
+      metadata.writeSync([partitionMetadataText(this.#topicId)], 0)
+    } catch (error) {
+      // An empty segment stays behind. The next append uses it again, and a start removes it.
+      segment.retire()
+      metadata.discard()
+      throw error
+    }
     this.#newFiles.push(metadata)
     this.#activate(segment)
     this.#changedNames++
@@ -230,19 +247,22 @@ export class SegmentStore {
     const active = this.#active
     if (active === undefined) return
     const { files } = this.#environment.platform
-    const rolled = this.#rolled
+    const rolled = [...this.#rolled]
     const newFiles = this.#newFiles
     const changedNames = this.#changedNames
     const mustSyncParent = this.#mustSyncParent
-    this.#rolled = []
     this.#newFiles = []
     this.#mustSyncParent = false
     for (const { segment, snapshotOffset, snapshot } of rolled) {
-      await segment.log.sync()
-      await segment.storeIndexes()
-      await segment.storeAborted()
+      if (this.has(segment)) {
+        await segment.log.sync()
+        await segment.storeIndexes()
+        await segment.storeAborted()
+      }
+      // A snapshot can be read only once, so a sync after a full disk must not try it again.
+      this.#rolled.shift()
+      this.touchIndexes(segment)
       await this.storeSnapshot(snapshotOffset, snapshot)
-      this.#environment.indexCache.touch(segment)
     }
     // Nothing else may name the new segment for some seconds, so its loss would leave a log that looks whole.
     if (rolled.length > 0 && this.#environment.isInCluster) active.createIndexFile()
@@ -346,11 +366,21 @@ export class SegmentStore {
   async whileTruncating(cut: () => Promise<void>): Promise<void> {
     this.#rewrites++
     this.#changedNames++
-    const truncation = cut().finally(() => {
-      this.#rewriting = undefined
-    })
-    this.#rewriting = truncation.catch(() => {})
-    await truncation
+    await this.#whileRewriting(cut())
+  }
+
+  /** Keeps reads waiting until `change` has ended. */
+  #whileRewriting<T>(change: Promise<T>): Promise<T> {
+    const ended = change
+      .catch((error: unknown) => {
+        this.#onRewriteFailed(error)
+        throw error
+      })
+      .finally(() => {
+        this.#rewriting = undefined
+      })
+    this.#rewriting = ended.catch(() => {})
+    return ended
   }
 
   /** Removes the segments after `cut`, last first, then truncates `cut` at `end`. */
@@ -396,13 +426,16 @@ export class SegmentStore {
   /** Takes the first `count` segments, not all, out of use; their files are removed after `delayMs`. */
   async removeFirst(count: number, delayMs: number): Promise<void> {
     const renamed: string[] = []
-    for (const segment of this.#segments.splice(0, count)) {
-      this.#sizeBytes -= segment.sizeBytes
-      this.#environment.indexCache.forget(segment)
-      renamed.push(...(await segment.renameToDeleted()))
+    try {
+      for (const segment of this.#segments.splice(0, count)) {
+        this.#sizeBytes -= segment.sizeBytes
+        this.#environment.indexCache.forget(segment)
+        renamed.push(...(await segment.renameToDeleted()))
+      }
+    } finally {
+      this.#changedNames++
+      this.#host.remover.removeLater(renamed, delayMs)
     }
-    this.#changedNames++
-    this.#host.remover.removeLater(renamed, delayMs)
   }
 
   /**
@@ -423,13 +456,12 @@ export class SegmentStore {
     }
     this.#sizeBytes += cleaned.sizeBytes
     this.#segments.splice(first, old.length, cleaned)
-    const replacement = replaceSegments(this.#environment, old, cleaned)
-    this.#rewriting = replacement.catch(() => {})
-    const renamed = await replacement
-    this.#rewriting = undefined
+    this.#replacement = cleaned
+    const onReplaced = (paths: readonly string[]) => this.#host.remover.removeLater(paths, delayMs)
+    await this.#whileRewriting(replaceSegments(this.#environment, old, cleaned, onReplaced))
+    this.#replacement = undefined
     await cleaned.timestampCheck.store()
-    this.#environment.indexCache.touch(cleaned)
-    this.#host.remover.removeLater(renamed, delayMs)
+    this.touchIndexes(cleaned)
   }
 
   /** See `LocalLog.useFolder`. Reads in flight are done again. */

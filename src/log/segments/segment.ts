@@ -31,6 +31,9 @@ import { TimestampCheck } from './timestamp-check.ts'
 /** Offsets in an index are int32, relative to the segment's base offset. */
 export const maxRelativeOffset = 2 ** 31 - 1
 
+/** Positions in an index are int32 too, so no segment may be larger than this. */
+export const maxSegmentBytes = 2 ** 31 - 1
+
 /** The `endOffset` of a scan that is to find the segment's end. */
 export const unknownEnd: Offset = Number.POSITIVE_INFINITY
 

@@ -105,7 +105,10 @@ export class LogMoves {
   /** Removes a partition's copy and notes. */
   async forget(name: string): Promise<void> {
     await this.#cancel(name).finally(async () => {
-      for (const { isOnline, notes } of this.#options.directories) if (isOnline) await notes.set(name, undefined)
+      for (const { isOnline, notes } of this.#options.directories) {
+        if (isOnline) await notes.set(name, undefined)
+        else notes.forget(name)
+      }
     })
   }
 

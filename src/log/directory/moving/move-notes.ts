@@ -22,14 +22,18 @@ interface MoveNote {
 export class MoveNotes {
   readonly #notes = new Map<string, MoveNote>()
   readonly #saves: Coalesced
+  #changes = 0
+  #savedChanges = 0
 
   /** `guard` runs each write, and takes the directory offline if it fails. */
   constructor(files: Pick<DirectoryFiles, 'saveLines'>, guard: (write: () => Promise<void>) => Promise<void>) {
-    const write = () => {
+    const write = async () => {
+      const changes = this.#changes
       const lines = [...this.#notes].map(([name, { copyId = '-', peer }]) => {
         return `${name.replace(/-(\d+)$/, ' $1')} ${copyId}${peer === undefined ? '' : ` to ${peer}`}`
       })
-      return files.saveLines({ name: fileName, version, isRemovedIfEmpty: true }, lines)
+      await files.saveLines({ name: fileName, version, isRemovedIfEmpty: true }, lines)
+      this.#savedChanges = changes
     }
     this.#saves = new Coalesced(() => guard(write))
   }
@@ -59,6 +63,21 @@ export class MoveNotes {
   async set(name: string, note: MoveNote | undefined): Promise<void> {
     if (note !== undefined) this.#notes.set(name, note)
     else if (!this.#notes.delete(name)) return
-    await this.#saves.run()
+    this.#changes++
+    await this.save()
+  }
+
+  /** Removes a note of a directory that is offline. `save` must follow before the directory is online again. */
+  forget(name: string): void {
+    if (this.#notes.delete(name)) this.#changes++
+  }
+
+  get hasUnsavedChanges(): boolean {
+    return this.#savedChanges < this.#changes
+  }
+
+  /** Makes all changes so far durable. Writes nothing if there are none. */
+  async save(): Promise<void> {
+    if (this.hasUnsavedChanges) await this.#saves.run()
   }
 }

@@ -22,8 +22,7 @@ export async function settleLogs(directories: Directories, areAllOpen: boolean, 
       const isNewest = !directories.some(isDamaged) && (areAllOpen || isTrailComplete(name, kept, directories))
       for (const other of group.filter((each) => each !== kept)) {
         logger.warn({ partition: name, removedFrom: other.path, kept: kept.path }, 'partition is in two directories')
-        const remove = covers(kept.replicas.log(name)!, other.replicas.log(name)!) ? supersede : setAside
-        await remove(name, other, kept).catch(() => {})
+        await removeSecondCopy(name, other, kept).catch(() => {})
       }
       if (peer === undefined) continue
       if (isNewest) await kept.notes.set(name, copyId === undefined ? undefined : { copyId }).catch(() => {})
@@ -36,16 +35,22 @@ export async function settleLogs(directories: Directories, areAllOpen: boolean, 
   }
 }
 
-/** Deletes an outdated log. */
-export async function supersede(name: string, outdated: LogDirectory, kept: LogDirectory): Promise<void> {
-  await notePeer(name, outdated, kept)
-  await outdated.delete(name, { cause: 'superseded' }, 0)
-}
-
-/** For an outdated log with records of its own: the partition began anew while its directory was not in `log.dirs`, or not mounted. */
-async function setAside(name: string, outdated: LogDirectory, kept: LogDirectory): Promise<void> {
-  await notePeer(name, outdated, kept)
-  await outdated.setAside(name, 'second-copy')
+/**
+ * Deletes the log in `outdated` if the one in `kept` has all its records. Otherwise it is set aside: the partition began anew
+ * while that directory was not in `log.dirs`, or not mounted. If the directory fails first, the log is taken out of use, so
+ * that it can't be mistaken for the current one later. Throws `StorageError`.
+ */
+export async function removeSecondCopy(name: string, outdated: LogDirectory, kept: LogDirectory): Promise<void> {
+  const isCovered = covers(kept.replicas.log(name)!, outdated.replicas.log(name)!)
+  try {
+    await notePeer(name, outdated, kept)
+    if (isCovered) await outdated.delete(name, { cause: 'superseded' }, 0)
+    else await outdated.setAside(name, 'second-copy')
+  } catch (error) {
+    const fault = new StorageError(`Partition ${name} has a newer log in ${kept.path}`, outdated.path)
+    if (outdated.replicas.log(name) !== undefined) await outdated.quarantine(name, 'outdated', fault)
+    throw error
+  }
 }
 
 /** Notes where the partition is now. Call it before the outdated log is removed: the metadata may still name that directory. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { linesInTurns, logStartFile, readOffsets } from '../../../../src/log/directory/checkpoint-files.ts'
+import { linesInTurns, logStartFile } from '../../../../src/log/directory/checkpoint-files.ts'
+import { readOffsets } from '../../../../src/log/directory/offset-checkpoints.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
 import {
   appended,
@@ -48,7 +49,8 @@ test('a retention pass over many logs stores their starts in few writes, each be
       await platform.files.rename(from, to)
       if (!to.endsWith(logStartFile)) return
       writeCount++
-      stored = await readOffsets(platform.files, directory, logStartFile)
+      const lines = await readOffsets(platform.files, directory, logStartFile)
+      stored = new Map([...lines].map(([name, { offset }]) => [name, offset]))
     },
   })
   const manager = await simulation.run(openLogs({ ...platform, files }))

@@ -85,3 +85,14 @@ test('a repair leaves the files of an interrupted compaction to the next start',
   await simulation.run(host.platform.files.rename(fileOf(5, 'log'), fileOf(5, 'log.swap')))
   expect(await repair()).toEqual([])
 })
+
+test('a repair that finds no room for its copy leaves the damage for the next repair, and a start deletes nothing', async () => {
+  host.disk.flipBit(fileOf(0, 'log'), 2 * batchBytes + 500)
+  const segmentCount = () => host.disk.filesUnder(directory).filter((path) => path.endsWith('.log')).length
+  host.disk.failNext({ operation: 'write', code: 'ENOSPC', path: /cut-records/ })
+  await expect(repair()).rejects.toThrow()
+  await start()
+  await stop()
+  expect(segmentCount()).toBe(4)
+  expect(await repair()).toMatchObject([{ action: 'cut', end: { endOffset: 2 } }])
+})

@@ -67,7 +67,7 @@ test.each([
 test('a folder without a topic id or records is removed, and a missing one is no error', async () => {
   const { remover, steps, names } = await folderWith(['', ''])
   await remover.keepUnidentified(name)
-  await remover.removeUnsynced(name)
+  await remover.removeAtOnce(name)
   expect([steps, await names()]).toEqual([[`close ${name}`, `sync ${deleted}`], []])
 })
 
