@@ -22,7 +22,7 @@ test.each([
   ['a base offset under lost indexes', 40_136],
   ['a leader epoch that a follower would copy', 41_552],
   ['the uncommitted tail of the longest log', 42_983],
-  ['the stored leader epochs of a replica in doubt', 50_682],
+  ['the stored leader epochs of a replica in doubt', 50_692],
 ])('three brokers get over a flipped bit in %s', async (_, seed) => {
   await expect(runBadDisks({ seed })).resolves.toBeDefined()
 })
