@@ -13,7 +13,6 @@ import {
   type RecordContent,
   RecordCursor,
   type RecordInput,
-  readRecords,
 } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import { DeliveryError } from './delivery-error.ts'
@@ -169,9 +168,10 @@ export class ScheduleLog {
       const range = { fetchOffset: this.#scannedOffset, endOffset, maxBytes: readBytes }
       this.#scannedOffset = await this.#read(range, async (batch) => {
         const recordBytes = isPaced ? await this.#open(batch) : openRecordBytes(batch, maxUnpackedBytes)
-        for (const { key, offset } of readRecords(batch, recordBytes)) {
-          if (key === null) continue
-          const id = idOf(key)
+        for (const cursor = new RecordCursor(batch, recordBytes); cursor.next(false); ) {
+          const { keyStart, keyBytes, offset } = cursor
+          if (keyBytes < 0) continue
+          const id = idOf(recordBytes.subarray(keyStart, keyStart + keyBytes))
           this.#unsettled.delete(id)
           this.#unsettled.set(id, offset)
           if (isPaced && this.#pace.isSpent) await this.#pace.nextTurn()
@@ -183,7 +183,7 @@ export class ScheduleLog {
   async #copy(batch: BatchView, offsets: Float64Array, found: Contents) {
     try {
       const cursor = new RecordCursor(batch, await this.#open(batch))
-      for (let next = 0; next < offsets.length && cursor.next(); ) {
+      for (let next = 0; next < offsets.length && cursor.next(false); ) {
         while (offsets[next]! < cursor.offset) next++
         if (offsets[next] !== cursor.offset) continue
         found.set(offsets[next++]!, cursor.copyContent())
@@ -238,7 +238,8 @@ function nextToApply(
   tombstones: LaterTombstones | undefined,
   seenKeys: SeenKeys | undefined,
 ): boolean {
-  while (cursor.next()) {
+  // `content` checks the headers of a record that is applied.
+  while (cursor.next(false)) {
     // A topic may have had records without a key before it became a schedule topic.
     if (cursor.keyBytes < 0 || tombstones?.deletes(cursor)) continue
     if (seenKeys?.matters(cursor) !== false) return true

@@ -12,8 +12,8 @@ import {
   lastHeader,
   maxUnpackedBytes,
   openRecordBytesOff,
+  RecordCursor,
   type RecordInput,
-  readRecords,
 } from '../protocol/index.ts'
 import type { LedReplica } from '../replication/index.ts'
 import type { ShareOptions } from './options.ts'
@@ -112,8 +112,9 @@ export class DeadLetters {
       try {
         const recordBytes = await openRecordBytesOff(batch, maxUnpackedBytes, this.#options.platform.offload)
         unpackedBytes += recordBytes.length
-        for (const { offset, key, value, headers } of readRecords(batch, recordBytes)) {
-          if (wanted.has(offset)) records.set(offset, { key, value, headers })
+        const cursor = new RecordCursor(batch, recordBytes)
+        while (cursor.next(false) && cursor.offset <= offsets.at(-1)!) {
+          if (wanted.has(cursor.offset)) records.set(cursor.offset, cursor.content())
         }
       } catch (error) {
         if (!isUnreadableBatch(error)) throw error

@@ -64,7 +64,7 @@ export class RecordCursor {
 
   /**
    * Moves to the next record; false behind the last one. A caller that only looks for a record, and vouches for none, may
-   * leave the headers unchecked. Checking millions of them takes a tenth of a second.
+   * leave the headers unchecked. Checking millions of them takes a tenth of a second. `content` checks them in any case.
    */
   next(checksHeaders = true): boolean {
     const reader = this.#reader
