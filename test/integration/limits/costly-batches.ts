@@ -118,7 +118,7 @@ const inBroker: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
   async schedule({ node: { client }, batch, topic }) {
     await create(client, `${topic}-due`, { 'max.message.bytes': 100 * mib })
-    await create(client, `${topic}-later`, { 'schedule.target': `${topic}-due` })
+    await create(client, `${topic}-later`, { 'schedule.target': `${topic}-due`, 'max.message.bytes': 100 * mib })
     if (!(await store(client, `${topic}-later`, batch, /schedule.max.pending|no memory for more/))) return
     const [sent] = readRecords(new BatchView(batch), unpacked(new BatchView(batch)))
     // Tombstones deliver nothing, so an ordinary record shows that the scheduler has read them.
