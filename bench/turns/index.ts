@@ -28,11 +28,18 @@ export async function run({ rows = '', full: isFull, results }: Context): Promis
   const longest = [...turns].sort(([, left], [, right]) => right - left).slice(0, 10)
   const alone = longest.map(([input]) => ({ ...input, spoilsNode: true }))
   const laterFailures = await failuresOf(alone, {}, async (node, input) => {
+    // A reading collects garbage, so the other client runs only between the two.
+    await readHeap(node.process)
     const client = startSteadyClient(node.process.bootstrapServers)
-    const measuring = untilSteady(node).then(() => longestTurnMs(node, input))
-    const turnMs = await measuring.finally(() => client.stop())
-    results.add(input.title, 'longest turn', { ms: turnMs })
-    results.add(input.title, "other client's longest wait", { ms: (await client.stop()).worstMs })
+    await untilSteady(node)
+      .then(() => node.withstand(input))
+      .finally(() => client.stop())
+    const { turnMs } = await readHeap(node.process)
+    const { worstMs } = await client.stop()
+    results.add(input.title, 'Rookery', {
+      'ms in the longest turn': turnMs,
+      'ms that the other client waited': worstMs,
+    })
   })
   const slowCount = [...turns.values()].filter((ms) => ms > 100).length
   console.log(`${slowCount} of ${turns.size} inputs took a turn of over 100 ms.`)
