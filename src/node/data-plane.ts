@@ -156,7 +156,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     platform,
     logger,
     publish: (facts) => {
-      parts.keepReasons.facts = facts
+      parts.keepReasons.setFacts(facts)
       threads.setRetentionFacts(facts)
     },
   })

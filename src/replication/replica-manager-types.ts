@@ -56,6 +56,8 @@ export interface ReplicaManagerOptions extends TieringOptions {
   readonly onFollowerFetch?: (replica: BrokerId, maxWaitMs: number) => void
   /** Called when a slow follower is removed from ISRs, and when it may return. */
   readonly onSlowFollower?: (replica: BrokerId, isSlow: boolean) => void
+  /** Called for each led partition whose follower asks for retention. See `FullFollowers`. */
+  readonly onFullFollower?: () => void
   /** See `ReplicaRepairs.onChange`. */
   readonly onReplicaChange?: (replica: HostedReplica) => void
   /** See `PushSender`. */

@@ -311,6 +311,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       hasMirroredGaps: () => hosted.config.wasMirrored && !hosted.config.cleanupPolicy.compact,
       leaderMayLackSuffix: () =>
         leaderMayLackSuffix(this.#image!, this.#options.localId, log, log.epochForOffset(log.logEndOffset - 1)),
+      onFullFollower: this.#options.onFullFollower,
       leaderMayLackPrefix: () => leaderMayLag(this.#image!, 'tiering-off', this.#options.localId, log),
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
       onRewritten: () => {

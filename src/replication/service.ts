@@ -265,6 +265,8 @@ export interface ListOffsetRequest extends PartitionRef {
   readonly byFollower?: boolean
   /** A replica that does not lead may answer. */
   readonly anyReplica?: boolean
+  /** The follower's disk is nearly full: see `FullFollowers`. */
+  readonly needsRetention?: boolean
   readonly currentLeaderEpoch: LeaderEpoch | -1
   readonly isolation: 'read-uncommitted' | 'read-committed'
   /** A timestamp, or a special position. */

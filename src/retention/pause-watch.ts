@@ -88,7 +88,8 @@ export class PauseWatch {
     const full = this.#wasStale || this.#followsRescue ? await this.#findNearlyFull() : undefined
     const isNearlyFull = full !== undefined
     if (isNearlyFull && !this.#facts.isNearlyFull) logger.warn(full, 'disk is nearly full, so retention resumes early')
-    if (isNearlyFull !== this.#facts.isNearlyFull) this.#publish({ isNearlyFull })
+    if (isNearlyFull) this.#publish({ isNearlyFull, nearlyFullChecks: this.#facts.nearlyFullChecks + 1 })
+    else if (this.#facts.isNearlyFull) this.#publish({ isNearlyFull })
     if (!isNearlyFull || !this.#followsRescue) return
     // The pause after a rescue ends for all brokers, since a follower keeps what its leader keeps.
     const request = { ...rescueResource, changes: new Map([[retentionPauseKey, null]]), replaces: false }

@@ -95,7 +95,7 @@ const debuggingReplicaId = -2
 async function listOffset(
   topic: string,
   asked: ListOffsetsRequest['topics'][number]['partitions'][number],
-  { isolationLevel, replicaId, timeoutMs }: ListOffsetsRequest,
+  { isolationLevel, replicaId, timeoutMs, needsRetention }: ListOffsetsRequest,
   context: RequestContext,
 ): Promise<PartitionAnswer> {
   const { partitionIndex, timestamp, currentLeaderEpoch } = asked
@@ -110,6 +110,8 @@ async function listOffset(
     isolation: isolationLevel === 1 ? 'read-committed' : 'read-uncommitted',
     byFollower: replicaId >= 0 || replicaId === debuggingReplicaId,
     anyReplica: replicaId === debuggingReplicaId,
+    // Describe is enough for an offset, but only a broker may make a leader delete records.
+    needsRetention: needsRetention && replicaId >= 0 && context.permissions.has('clusterAction', 'cluster'),
     target: place?.target ?? { timestampMs: Number(timestamp) },
     timeoutMs: timeoutMs > 0 ? timeoutMs : undefined,
   })

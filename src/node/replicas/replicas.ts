@@ -1,4 +1,4 @@
-import { type BrokerEpoch, type BrokerId, failureLimits, type Uuid } from '../../base/index.ts'
+import { type BrokerEpoch, type BrokerId, Coalesced, failureLimits, type Uuid } from '../../base/index.ts'
 import { type DynamicConfig, type ParsedConfig, rackAwareSelector, resolveTopicConfig } from '../../config/index.ts'
 import type { LogManager, StorageError } from '../../log/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
@@ -66,6 +66,8 @@ export interface ReplicasThread {
 export interface Replicas {
   readonly manager: ReplicaManager
   readonly quotas: ReplicationQuotas
+  /** Call every few seconds while a disk is nearly full and retention is paused. */
+  freeSpace(): void
   /** Call after each change of the metadata. */
   applyConfig(image: MetadataImage): void
   stop(): void
@@ -77,6 +79,10 @@ export function createReplicas(options: ReplicasOptions): Replicas {
   const security = interBrokerSecurity(config, certificates)
   const windows = { count: values.replicationQuotaWindowNum, sizeMs: values.replicationQuotaWindowSizeSeconds * 1000 }
   const quotas = new ReplicationQuotas(platform.clock, windows, metrics)
+  // The next periodic pass may be minutes away, and a nearly full disk can't wait for it.
+  const retention = new Coalesced(() =>
+    logs.enforceRetention().catch((error: unknown) => logger.warn({ error }, 'retention failed')),
+  )
   const manager = new ReplicaManager({
     platform,
     logger: logger.child({ part: 'replication' }),
@@ -91,6 +97,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     onReplicaChange: (replica) => repairs.onChange(replica),
     onFollowerFetch: options.onFollowerFetch,
     onSlowFollower: options.onSlowFollower,
+    onFullFollower: () => void retention.run(),
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
     catchUpTurn: options.catchUpTurn,
     hasFollowerReads: values.replicaSelectorClass === rackAwareSelector,
@@ -158,7 +165,11 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     repairs.stop()
     manager.stop()
   }
-  return { manager, quotas, applyConfig, stop }
+  const freeSpace = (): void => {
+    fullFollowers.askForRetention()
+    void retention.run()
+  }
+  return { manager, quotas, freeSpace, applyConfig, stop }
 }
 
 /** A topic's settings in `image`: its overrides on top of the broker's dynamic settings. */

@@ -124,7 +124,7 @@ class DataThread {
       applyStep: (step) => this.#applyStep(step),
       compareClocks: (comparison) => this.#base.clock.compare(comparison),
       setRetentionFacts: (facts) => {
-        this.#opened.parts.keepReasons.facts = facts
+        this.#opened.parts.keepReasons.setFacts(facts)
       },
       whenOpened: () => this.#opened.parts.replicas.manager.whenOpened(),
       releaseUnassigned: async () => {

@@ -67,7 +67,12 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     ? new ClientSteering({ brokerId: config.nodeId, clock: platform.clock, image })
     : undefined
   const schedules = new ScheduleHost({ ...options, replicas: replicas.manager, call: options.scheduleCall })
-  const keepReasons = new KeepReasons({ ...options, clock: (time?.rules ?? platform).clock })
+  const keepReasons = new KeepReasons({
+    ...options,
+    clock: (time?.rules ?? platform).clock,
+    replicaOf: ({ topic, partition }) => replicas.manager.hosted(topic, partition),
+    onNearlyFull: () => replicas.freeSpace(),
+  })
   options.logs.setRetentionKeeper(keepReasons)
   const account = new MetadataAccount(options.heap, config.nodeId, options.threadCount)
   const lookups = new LookupWatch({ platform, config, image })

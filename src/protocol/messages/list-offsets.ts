@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../encoding/message.ts'
-import { array, int8, int16, int32, int64, int64Wide, string } from '../encoding/schema.ts'
+import { array, boolean, int8, int16, int32, int64, int64Wide, string } from '../encoding/schema.ts'
 
 export const ListOffsetsRequest = request({
   apiKey: 2,
@@ -18,6 +18,8 @@ export const ListOffsetsRequest = request({
       }),
     }),
     timeoutMs: int32({ versions: '10+', ignorable: true }),
+    /** Only Rookery has it. A follower's disk is nearly full, so it asks the leader to end a pause of retention. */
+    needsRetention: boolean({ versions: '6+', default: false, tag: 10_000 }),
   },
 })
 export type ListOffsetsRequest = MessageType<typeof ListOffsetsRequest>

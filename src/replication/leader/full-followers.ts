@@ -21,6 +21,11 @@ const timeoutMs = 4000
  * Frees the space of followers whose disk is full. They don't fetch, so they would never learn that their last records
  * are committed, or that their leader has deleted them. They ask for the leader's log start instead.
  * A follower that must set its oldest records aside has no room for the copy, so only its own retention frees it.
+ *
+ * While retention is paused (see `retention/keep-reasons.ts`), the leader's log start doesn't move. So a follower whose disk is
+ * full or nearly full also asks its leaders to resume retention. It must not delete by itself then: without a controller it
+ * can't leave the ISR, and a member of the ISR that lacks the leader's oldest records stops all writes. A leader of release
+ * 0.11 ignores the request, and resumes only when its own disk is nearly full.
  */
 export class FullFollowers {
   readonly #options: FullFollowersOptions
@@ -32,10 +37,19 @@ export class FullFollowers {
 
   /** Asks each leader once, in the background. */
   followLogStarts(): void {
+    this.#ask(({ log, keepsCutPrefix }) => !log.isOnline && !keepsCutPrefix)
+  }
+
+  /** As `followLogStarts`, for a disk that is only nearly full. Its logs still fetch, and learn of the new log starts that way. */
+  askForRetention(): void {
+    this.#ask(({ log, keepsCutPrefix }) => log.isOnline || !keepsCutPrefix)
+  }
+
+  #ask(isWanted: (partition: Partition) => boolean): void {
     const { hosted, localId, logger } = this.#options
-    const followers = hosted().flatMap(({ image, partition: { log, keepsCutPrefix } = {} }) =>
-      log !== undefined && !log.isOnline && log.isReadable && log.sizeBytes > 0 && !keepsCutPrefix
-        ? [{ image, log }]
+    const followers = hosted().flatMap(({ image, partition }) =>
+      partition?.log.isReadable && partition.log.sizeBytes > 0 && isWanted(partition)
+        ? [{ image, log: partition.log }]
         : [],
     )
     for (const [leaderId, led] of Map.groupBy(followers, ({ image }) => image.leader)) {
@@ -59,7 +73,7 @@ export class FullFollowers {
         timestamp: earliestTimestamp,
       })),
     }))
-    const request = { replicaId: this.#options.localId, isolationLevel: 0, topics }
+    const request = { replicaId: this.#options.localId, isolationLevel: 0, topics, needsRetention: true }
     const response = await askPeer(this.#options, leaderId, timeoutMs, (client) =>
       client.request(apis.ListOffsets, listOffsetsVersion, request),
     )
@@ -68,7 +82,8 @@ export class FullFollowers {
       const found = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
       return found.map(({ partitionIndex, offset }) => {
         const log = logs.get(partitionIndex)
-        return log?.remove({ cause: 'leader-log-start', offset: Math.min(offset, log.logEndOffset) })
+        if (log?.isOnline !== false) return undefined
+        return log.remove({ cause: 'leader-log-start', offset: Math.min(offset, log.logEndOffset) })
       })
     })
     await Promise.all(moves)

@@ -36,6 +36,8 @@ export interface LeadershipOptions {
   readonly onOvertaken?: (() => void) | undefined
   /** The log has failed, or `isFailing` has become true. */
   readonly onFailing?: ((error: Error) => void) | undefined
+  /** A follower has asked for retention. See `hasFullFollower`. */
+  readonly onFullFollower?: (() => void) | undefined
   /** True if the log's gaps come from a mirror, and not from compaction. */
   readonly hasMirroredGaps?: (() => boolean) | undefined
 }
@@ -46,6 +48,8 @@ const suspectRepeats = 3
 const failingErrorCount = 3
 const failingMs = 1000
 const errorPauseMs = 3000
+/** A follower whose disk is nearly full repeats its request every 5 s. */
+const fullFollowerMs = 15_000
 
 /**
  * A replica's state as the leader of one leader epoch: the ISR, the followers' progress, and the requests that wait for
@@ -69,6 +73,9 @@ export class Leadership {
   #progressChecks: Set<() => void> | undefined
   /** By follower: the committed offset that it was last sent batches from. */
   #served: Map<BrokerId, { readonly offset: Offset; repeats: number }> | undefined
+
+  /** The monotonic time of the last `onFullFollower`. */
+  #fullFollowerAtMs = Number.NEGATIVE_INFINITY
 
   /** The latest run of storage errors, with monotonic times. */
   #errors: { readonly firstMs: number; lastMs: number; count: number } | undefined
@@ -177,6 +184,16 @@ export class Leadership {
     const last = this.#served.get(replica)
     if (last?.offset !== offset) this.#served.set(replica, { offset, repeats: 0 })
     else if (++last.repeats === suspectRepeats) void this.#leader.log.verify(offset)
+  }
+
+  /** True while a follower needs retention to run, even during a pause. See `FullFollowers`. */
+  get hasFullFollower(): boolean {
+    return this.#options.platform.clock.monotonic() - this.#fullFollowerAtMs < fullFollowerMs
+  }
+
+  onFullFollower(): void {
+    this.#fullFollowerAtMs = this.#options.platform.clock.monotonic()
+    this.#options.onFullFollower?.()
   }
 
   /** Removes followers that lag from the ISR. */

@@ -27,6 +27,7 @@ export class ReplicaReads {
     const { anyReplica, currentLeaderEpoch } = request
     const refused = anyReplica ? partition.checkReplica(currentLeaderEpoch) : partition.checkLeader(currentLeaderEpoch)
     if (refused !== undefined) return refused
+    if (request.needsRetention === true) partition.leadership?.onFullFollower()
     const { log } = partition
     const endOffset = request.byFollower === true ? log.logEndOffset : partition.endOffsetFor(readLimitOf(request))
     // A lower end than the previous leader gave would make a client miss records.

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { alterShareOffsets, Cluster } from '../../../src/client/index.ts'
+import { StorageError } from '../../../src/log/index.ts'
 import type { LocalLog } from '../../../src/log/local-log.ts'
+import { FileError } from '../../../src/platform/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { workOn } from '../../../src/queue/worker.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
@@ -68,6 +70,30 @@ test('without a controller, retention resumes on a nearly full disk', () =>
     disk.capacityBytes = Math.ceil(1.04 * (totalBytes - freeBytes))
     await s.until(() => s.log(1, 't').logStartOffset === 1)
   }))
+
+test.for([
+  ['nearly full', 1.04],
+  ['full', 1],
+] as const)('without a controller, a follower whose disk is %s makes its leader resume retention', ([, capacity]) =>
+  onStage({ voterIds: [4], settings: often }, async (s) => {
+    await s.create('t', [1, 2, 3], { 'retention.ms': '10000' })
+    await s.write('t', 'x'.repeat(900_000))
+    s.cluster.kill([4])
+    await s.wait(20_000)
+    const starts = () => [1, 2, 3].map((id) => s.log(id, 't').logStartOffset)
+    expect(starts()).toEqual([0, 0, 0])
+    const { disk, platform } = s.cluster.host(2)
+    const { totalBytes, freeBytes } = await platform.files.space('/data')
+    disk.capacityBytes = Math.ceil(capacity * (totalBytes - freeBytes)) + 1000
+    if (capacity === 1) {
+      const cause = new FileError('write', '/data', 'ENOSPC')
+      s.parts(2).logs.failDirectory('/data', new StorageError('Disk full', '/data', { cause }))
+    }
+    await s.until(() => starts().includes(1))
+    expect(starts()[0], 'the leader moves its log start first').toBe(1)
+    await s.until(() => starts().every((offset) => offset === 1))
+  }),
+)
 
 test('one broker with a short retention in its file is no majority while the others are down', () =>
   onStage({ voterIds: [9], settings: often }, async (s) => {
