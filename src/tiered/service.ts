@@ -118,6 +118,11 @@ export interface UploadedHistory {
   readonly state: LogStartState
   /** Whole batches from `state.offset` to the end of that history, for `appendAsFollower`. */
   batches(): AsyncIterable<Buffer>
+  /**
+   * The producers whose transaction is open at the end of that history, and was aborted later. Only records below the last
+   * stable offset are uploaded, so any other transaction that is open there was committed.
+   */
+  abortedAtEnd(): Promise<ReadonlySet<number>>
 }
 
 export interface Deletions {

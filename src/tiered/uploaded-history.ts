@@ -29,6 +29,11 @@ export async function historyBeyond(
   if (newest === undefined || !isBeyond(newest, log)) return undefined
   const states = catalog.objects('state').sort((a, b) => b.offset - a.offset)
   const extents: Extent[] = []
+  const historyFrom = (state: LogStartState): UploadedHistory => ({
+    state,
+    batches: () => batchesOf(source, extents, state.offset),
+    abortedAtEnd: () => abortedAtEndOf(source, newest),
+  })
   let slice: SliceObject | undefined = newest
   for (let { endOffset } = newest; slice !== undefined; slice = await sliceBefore(source, slices, slice)) {
     const { firstOffset, leaderEpoch } = slice
@@ -36,12 +41,20 @@ export async function historyBeyond(
     for (const object of states) {
       if (object.leaderEpoch !== leaderEpoch || object.offset <= firstOffset || object.offset > endOffset) continue
       const state = await downloads.state(object)
-      if (state !== undefined) return { state, batches: () => batchesOf(source, extents, state.offset) }
+      if (state !== undefined) return historyFrom(state)
     }
     endOffset = firstOffset
   }
-  const state = await stateBefore(source, extents)
-  return { state, batches: () => batchesOf(source, extents, state.offset) }
+  return historyFrom(await stateBefore(source, extents))
+}
+
+/** A slice's table lists every aborted transaction that overlaps the slice, even if its marker lies beyond. */
+async function abortedAtEndOf({ environment, downloads }: Source, slice: SliceObject): Promise<ReadonlySet<number>> {
+  const { aborted } = await environment.tables.fetch(downloads.table(slice))
+  const producerIds = new Set<number>()
+  for (let index = aborted.countBelow(slice.endOffset); index < aborted.count; index++)
+    producerIds.add(aborted.at(index).producerId)
+  return producerIds
 }
 
 function isBeyond(slice: SliceObject, log: TieredLog): boolean {

@@ -3,6 +3,7 @@ import type { TopicConfig } from '../../config/index.ts'
 import type { LogStartState, PartitionLog, Restore, StartOver } from '../../log/index.ts'
 import type { PartitionImage } from '../../metadata/index.ts'
 import { type Clock, pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
+import { buildMarkerBatch } from '../../protocol/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type {
   TieredPartition,
@@ -261,6 +262,9 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     const { log } = this
     const partition = this.#partition
     const { logStartOffset, logEndOffset: own } = log
+    // Asked first: once the log has all uploaded records, a retry would find nothing to restore.
+    const aborted = await history.abortedAtEnd()
+    if (signal.aborted) return
     await this.#start(state, { cause: 'restore', offset: state.offset }, divergenceFrom(log, state))
     for await (const records of history.batches()) {
       if (signal.aborted) return
@@ -269,9 +273,39 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       partition.appendFetched(partition.leaderEpoch, null, log.logEndOffset)
       await log.flush()
     }
+    await this.#endOpenTransactions(aborted, signal)
     if (signal.aborted) return
     await log.remove({ cause: 'leader-log-start', offset: Math.min(logStartOffset, log.logEndOffset) })
     this.#options.logger.warn({ own, logEndOffset: log.logEndOffset }, 'log restored from tiered storage')
+  }
+
+  /**
+   * The uploads may end between a transaction's records and its marker, because a later transaction held the last stable offset
+   * there. The coordinator has finished such a transaction, and sends no marker again. Without one, `read_committed` readers
+   * would wait for ever, or the producer's next marker would decide the outcome of these records too.
+   */
+  async #endOpenTransactions(aborted: ReadonlySet<number>, signal: AbortSignal): Promise<void> {
+    const { log } = this
+    const { config, clock, logger } = this.#options
+    // A mirror copies the markers from its source, at their offsets.
+    if (!log.hasOpenTransactions || config().mirror?.hasSource === true) return
+    const open = [...log.activeProducers()].filter(({ transactionStartOffset }) => transactionStartOffset >= 0)
+    for (const { producerId, producerEpoch, coordinatorEpoch } of open) {
+      if (signal.aborted) return
+      const result = aborted.has(producerId) ? 'abort' : 'commit'
+      const marker = buildMarkerBatch({ producerId, producerEpoch, coordinatorEpoch, result }, clock.now())
+      // Until the takeover ends, the partition has the epoch before the election.
+      const leaderEpoch = (this.#partition.leaderEpoch + 1) as LeaderEpoch
+      const appended = await log.appendAsLeader(marker, { leaderEpoch, origin: 'coordinator' })
+      const fields = { producerId, result }
+      if (appended.ok) logger.warn(fields, 'transaction ended as it had before: its marker was not in tiered storage')
+      else
+        logger.warn(
+          { ...fields, error: appended.message },
+          'transaction stays open after a restore from tiered storage',
+        )
+    }
+    await log.flush()
   }
 }
 

@@ -563,4 +563,46 @@ describe('a leader that lacks uploaded records', () => {
       expect(await cluster.readAll(2)).toEqual(upTo(8))
     })
   })
+
+  test.each([true, false])('ends a transaction whose marker was not uploaded (committed: %s)', async (committed) => {
+    const settings = ['transaction.state.log.num.partitions=1']
+    await withCluster({ settings }, async (cluster) => {
+      const { createTopic, until, on, list, kill, sleep, client } = cluster
+      await createTopic('orders', 1, [2], { ...keepsOneSegment, 'segment.ms': '1000' })
+      const begin = async (transactionalId: string) => {
+        const find = () => client.request(apis.FindCoordinator, 2, { key: transactionalId, keyType: 1 })
+        await until(async () => (await find()).errorCode === ErrorCode.NONE)
+        const { nodeId } = await find()
+        await sleep(1000)
+        const init = { transactionalId, transactionTimeoutMs: 600_000 }
+        const { producerId, producerEpoch } = await on(nodeId, (each) => each.request(apis.InitProducerId, 4, init))
+        const stamps = { producerId, producerEpoch, baseSequence: 0, transactional: true }
+        const records = buildBatch({
+          records: [{ value, timestamp: cluster.simulation.host('n2').platform.clock.now() }],
+          ...stamps,
+        })
+        const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
+        await on(2, (each) => each.request(apis.Produce, 12, { transactionalId, acks: -1, timeoutMs: 5000, topicData }))
+        return () =>
+          on(nodeId, (each) => each.request(apis.EndTxn, 5, { transactionalId, producerId, producerEpoch, committed }))
+      }
+      const endFirst = await begin('first')
+      await sleep(2000)
+      // The second transaction holds the last stable offset, and so the uploads, below the marker of the first.
+      await begin('second')
+      expect((await endFirst()).errorCode).toBe(ErrorCode.NONE)
+      await until(async () => (await list(places.pending, 2)).offset === 1)
+      await sleep(6000)
+      kill(2)
+      await cluster.startWithoutLog(2)
+      await until(async () => (await list(places.latest, 2)).errorCode === ErrorCode.NONE)
+      await sleep(1000)
+      const topics = [{ topic: 'orders', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }] }]
+      const request = { maxWaitMs: 1000, minBytes: 1, isolationLevel: 1, sessionEpoch: -1, topics }
+      const { responses } = await on(2, (each) => each.request(apis.Fetch, 12, request))
+      const { highWatermark, lastStableOffset, abortedTransactions } = responses[0]!.partitions[0]!
+      expect({ highWatermark, lastStableOffset }).toEqual({ highWatermark: 2, lastStableOffset: 2 })
+      expect(abortedTransactions?.map(({ firstOffset }) => firstOffset) ?? []).toEqual(committed ? [] : [0])
+    })
+  })
 })
