@@ -114,6 +114,12 @@ test('the swarm serves or lists each surviving record after a rescue, whatever t
   await expectSeedsPass(['swarm'], { seeds: 2, only: ['rescue', 'kill'], least: { rescues: 1, recordsAfterSlips: 2 } })
 })
 
+test('memory and disk agree after a directory has failed among deletions, trims and moves', { timeout }, async () => {
+  const only = ['tiny-limits', 'directory-full', 'directory-no-descriptors']
+  const least = { reopens: 2, tenantTopics: 12, tenantTrims: 3, tenantMoves: 3 }
+  await expectSeedsPass(['swarm'], { seeds: 3, only, least })
+})
+
 test('the swarm keeps records when the wrong voters are removed', { tags: 'long', timeout }, async () => {
   await expectSeedsPass(['swarm'], { seeds: 2, only: ['slip-voters'], least: { acked: 1 } })
 })

@@ -6,13 +6,14 @@
 import { registerHooks } from 'node:module'
 import { costlyFixes } from '../integration/limits/fixes.ts'
 import { fixes } from './procedures/fixes.ts'
+import { directoryFixes } from './swarm/directories/fixes.ts'
 import { staleFixes } from './swarm/stale/fixes.ts'
 
 const name = process.env.ROOKERY_WITHOUT_FIX ?? ''
-const edits = name in fixes ? [fixes[name]!] : (staleFixes[name] ?? costlyFixes[name])?.edits
+const edits = name in fixes ? [fixes[name]!] : (staleFixes[name] ?? costlyFixes[name] ?? directoryFixes[name])?.edits
 if (edits === undefined)
   throw new Error(
-    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes, ...costlyFixes }).join(', ')}`,
+    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes, ...costlyFixes, ...directoryFixes }).join(', ')}`,
   )
 
 registerHooks({

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest'
 import { failureWithoutFix, timeout } from '../series.ts'
+import { directoryFixes } from '../swarm/directories/fixes.ts'
 import { seedsWith } from '../swarm/draw.ts'
 import { staleFixes } from '../swarm/stale/fixes.ts'
 
 const lastSeed = 300
 
-test.for(Object.entries(staleFixes))(
+test.for(Object.entries({ ...staleFixes, ...directoryFixes }))(
   `without the fix %s, one of the swarm's first ${lastSeed} seeds fails`,
   { timeout },
   ([name, fix]) => {

@@ -24,6 +24,7 @@ const features = {
   'switching-logs': 0.15,
   crowd: 0.08,
   rescue: 0.15,
+  'tiny-limits': 0.4,
 } as const
 
 const faults = {
@@ -72,6 +73,9 @@ const faults = {
   'slip-voters': 0.06,
   'slip-all-nodes': 0.1,
   'slip-metadata': 0.12,
+  'directory-full': 0.45,
+  'directory-no-descriptors': 0.25,
+  'directory-offline': 0.15,
 } as const
 
 /**
@@ -127,6 +131,8 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   [/^small-heap$/, /^(newcomers|recreated-topics|hasty-producers)$/],
   // Its brokers give a job up after three short locks, whether a worker has seen it or not.
   [/^queues$/, /^newcomers$/],
+  // Slips, rescues and damage expect one log directory. The tenants would be refused as a flood, and have topics with one replica.
+  [/^(slip-.*|rescue|.*file.*|metadata-bit|rollback|small-heap|lasting.*)$/, /^directory-/],
 ]
 
 export interface Choice {

@@ -13,6 +13,7 @@ import { Prng } from '../platform/prng.ts'
 import { tieringSettings } from '../tiered/bucket.ts'
 import { crowdWorkload } from './crowd.ts'
 import { damageFaults } from './damage.ts'
+import { failingDirectories } from './directories/index.ts'
 import { cappedDisks, switchingLogs } from './disks.ts'
 import { type Choice, drawNames, drawRounds, type Name } from './draw.ts'
 import { nodeFaults } from './faults.ts'
@@ -42,6 +43,7 @@ export async function runSwarm(options: SwarmOptions) {
   const isLasting = faults.some((fault) => fault.startsWith('lasting'))
   const isDamaging = faults.some((fault) => fault in damageFaults)
   const stale = staleKnowledge(has, isDamaging)
+  const directories = failingDirectories(seed, has)
 
   const topicOf = (name: string, configs: Record<string, string>): TopicPlan => ({
     name,
@@ -99,6 +101,7 @@ export async function runSwarm(options: SwarmOptions) {
       ...liveness.faults,
       ...slips.faults,
       ...stale.faults,
+      ...directories.faults,
     },
   }
   return await runCluster({
@@ -127,9 +130,11 @@ export async function runSwarm(options: SwarmOptions) {
       ...(has('service') ? serviceSettings : []),
       ...(isLasting ? Liveness.settings : []),
       ...stale.settings,
+      ...directories.settings,
     ],
     // Without the cache, every read meets the files.
-    ...(random.chance(0.5) && { logSettings: { tailCacheBytes: 0 } }),
+    logSettings: { ...(random.chance(0.5) && { tailCacheBytes: 0 }), ...directories.logSettings },
+    openLogs: directories.openLogs,
     ...(tiering && { storeOf: (node, platform) => tiering.storeOf(node, platform) }),
     moreWorkloads: (world, undos) => {
       world.story.push(`features: ${features.join(',')}; faults: ${faults.join(',')}`)
@@ -144,6 +149,7 @@ export async function runSwarm(options: SwarmOptions) {
         ...(tiering ? [tiering.workload(world)] : []),
         ...(isLasting ? [liveness.workload(world)] : []),
         ...stale.workloads(world, undos),
+        ...directories.workloads(world, undos),
       ]
     },
   })

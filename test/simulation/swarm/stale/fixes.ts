@@ -1,7 +1,7 @@
 /** Faults of stale knowledge that the swarm must find without an aimed script. `../../without-fix.ts` applies the edits. */
 import type { Name } from '../draw.ts'
 
-interface StaleFix {
+export interface SwarmFix {
   /** Each replaces `text` in its file. Together they take the fix out. */
   readonly edits: readonly { readonly file: string; readonly text: string; readonly without: string }[]
   /** In the message of the violation. */
@@ -19,7 +19,7 @@ const unproven = (topic: string) => ({
   without: `waiter.hasWritten || shard.partition.topic === '${topic}' ? result :`,
 })
 
-export const staleFixes: Readonly<Record<string, StaleFix>> = {
+export const staleFixes: Readonly<Record<string, SwarmFix>> = {
   'replaced-transaction-coordinator': {
     edits: [unproven('__transaction_state')],
     property: /lost transaction/,
