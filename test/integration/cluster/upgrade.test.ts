@@ -1,7 +1,9 @@
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { openStoredLogs } from '../../../src/log/index.ts'
+import { createRealPlatform } from '../../../src/platform/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { queueBrokerConfig } from '../../support/groups/queues.ts'
@@ -57,7 +59,7 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of c19591f3 is upgraded and one node is taken back, under transactions, groups and jobs',
+  'a cluster of d178a4e9 is upgraded and one node is taken back, under transactions, groups and jobs',
   {
     timeout: 600_000,
   },
@@ -65,7 +67,7 @@ test(
 )
 
 test(
-  'a cluster of c19591f3 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  'a cluster of d178a4e9 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
   {
     tags: 'long',
     timeout: 600_000,
@@ -74,16 +76,13 @@ test(
 )
 
 async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
-  await using folder = await temporaryFolder()
-  const settingsFile = join(folder.path, 'node.properties')
-  await writeFile(settingsFile, '')
   const config = {
     ...queueBrokerConfig,
     'default.replication.factor': 3,
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
   }
-  await using cluster = await startReleased('c19591f3', config, ['--config', settingsFile])
+  await using cluster = await startReleased('d178a4e9', config)
   const { workload } = await putUnderLoad(cluster)
   const topics = ['payments', 'jobs'].map((name) => ({
     name,
@@ -102,8 +101,6 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     await Promise.all([transactions.untilProgress(), jobs.untilProgress()])
     await workload.untilAllProgress()
   }
-  // A settings file keeps the keys of this release when its node goes back.
-  await writeFile(settingsFile, 'node.generation=1\n')
 
   for (const { direction, id, isKilled } of restarts) {
     await untilHealthy()
@@ -111,11 +108,6 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     await cluster[direction](id)
     if (isKilled)
       expect(cluster.node(id).logLines()).toContainEqual(expect.objectContaining({ msg: 'journal replayed' }))
-    const isUnknown = cluster
-      .node(id)
-      .logLines()
-      .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('node.generation'))
-    expect(isUnknown, `node ${id} ignores the new key only with the earlier release`).toBe(direction === 'downgrade')
   }
   await untilHealthy()
   await Promise.all([workload.stop(), transactions.stop(), jobs.drain()])
@@ -133,7 +125,62 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
   expect(globSync('*/*-stray', { cwd: cluster.folder })).toEqual([])
 }
 
-for (const release of ['fb1dee3a', '207053eb', '9f8846fd', '38307d28'] as const) {
+test('a node that goes back to c19591f3 ignores a newer key in its settings file', { tags: 'long' }, async () => {
+  await using folder = await temporaryFolder()
+  const settingsFile = join(folder.path, 'node.properties')
+  await writeFile(settingsFile, 'node.generation=1\n')
+  await using cluster = await startReleased('c19591f3', {}, ['--config', settingsFile])
+  const isIgnored = () =>
+    cluster
+      .node(1)
+      .logLines()
+      .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('node.generation'))
+  await cluster.upgrade(1)
+  expect(isIgnored()).toBe(false)
+  await cluster.downgrade(1)
+  expect(isIgnored()).toBe(true)
+})
+
+test('records that d178a4e9 deletes between two runs of this version stay deleted', { timeout: 300_000 }, async () => {
+  await using cluster = await startReleased('d178a4e9')
+  const records = Array.from({ length: 10 }, () => ({ key: null, value: Buffer.from('tea'), timestamp: Date.now() }))
+  const leaderId = async () => (await cluster.partitions(1, topic))[0]!.leader
+  const createAndTrim = async () => {
+    const topics = [{ name: topic, numPartitions: 1, replicationFactor: 3, assignments: [], configs: [] }]
+    await cluster.with(1, (client) => client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 }))
+    await cluster.untilInSync([topic])
+    const produce = async () => cluster.with(await leaderId(), (client) => produceBatch(client, topic, 0, { records }))
+    await expect.poll(produce, patient).toBeDefined()
+    const trim = { topics: [{ name: topic, partitions: [{ partitionIndex: 0, offset: 7 }] }], timeoutMs: 30_000 }
+    const response = await cluster.with(await leaderId(), (client) => client.request(apis.DeleteRecords, 2, trim))
+    expect(response.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: 7 })
+  }
+  const storedStarts = () =>
+    globSync('*/log-start-offset-checkpoint', { cwd: cluster.folder }).map(
+      (path) => /^orders 0 (\d+)$/m.exec(readFileSync(join(cluster.folder, path), 'utf8'))?.[1],
+    )
+  await cluster.upgrade(1)
+  await createAndTrim()
+  await cluster.downgrade(1)
+
+  // The new topic gets the same line as the old one, while the file of ids still names the old one.
+  await cluster.with(1, (client) => client.request(apis.DeleteTopics, 5, { topicNames: [topic], timeoutMs: 30_000 }))
+  await expect.poll(storedStarts, patient).toEqual([undefined, undefined, undefined])
+  await createAndTrim()
+  expect(globSync('*/log-start-offset-checkpoint.ids', { cwd: cluster.folder })).toHaveLength(1)
+
+  // A leader would give the node its log start back, so the files are read first.
+  for (const id of cluster.ids) await cluster.node(id).kill()
+  const [idsFile] = globSync('*/log-start-offset-checkpoint.ids', { cwd: cluster.folder })
+  const { files } = createRealPlatform()
+  const stored = await openStoredLogs(files, join(cluster.folder, dirname(idsFile!)))
+  expect(stored.filter((log) => log.topic === topic)).toMatchObject([{ logStartOffset: 7 }])
+  await Promise.all([cluster.upgrade(1), cluster.launch(2).whenServing(), cluster.launch(3).whenServing()])
+  await cluster.untilInSync([topic])
+  expect([storedStarts(), globSync('*/cut-records', { cwd: cluster.folder })]).toEqual([['7', '7', '7'], []])
+})
+
+for (const release of ['c19591f3', 'fb1dee3a', '207053eb', '9f8846fd', '38307d28'] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {
     tags: 'long',
     timeout: 300_000,

@@ -25,6 +25,7 @@ export type Release =
   | '207053eb'
   | 'fb1dee3a'
   | 'c19591f3'
+  | 'd178a4e9'
 
 const root = join(import.meta.dirname, '../../..')
 const cache = join(root, 'node_modules/.cache/released')
