@@ -24,7 +24,7 @@ import { crc32c } from '../../protocol/index.ts'
 import { isDamage } from '../errors.ts'
 import { damagedLine, lineOf, logStartFile, readLines, writeLines } from './checkpoint-files.ts'
 
-export const idsSuffix = '.ids'
+const idsSuffix = '.ids'
 const idsVersion = 1
 const noId = '-'
 

@@ -14,6 +14,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])('ListOffsets %i finds a time', as
       topic: 'orders',
       byFollower: false,
       anyReplica: false,
+      needsRetention: false,
       partition: 2,
       currentLeaderEpoch: -1,
       isolation: 'read-uncommitted',
