@@ -12,11 +12,18 @@ export interface Load {
 
 export const loads: readonly Load[] = [
   { name: '100 callers', callers: 100, concurrency: 100 },
+  { name: '10 callers', callers: 10, concurrency: 100 },
   { name: '1 caller', callers: 1, concurrency: 100 },
   { name: 'idle worker', callers: 1, pauseMs: 40, concurrency: 1 },
 ]
 
 export const nodeCounts = [1, 3]
+
+/** Only a worker can be idle. Ten callers are measured only for the stream on three nodes, which keeps the benchmark short. */
+export function isMeasured(isQueue: boolean, nodeCount: number, { callers, pauseMs }: Load): boolean {
+  if (pauseMs !== undefined) return isQueue
+  return callers !== 10 || (!isQueue && nodeCount === 3)
+}
 
 export const kindOf = (isQueue: boolean): string => (isQueue ? 'Queue' : 'Stream')
 
@@ -24,3 +31,6 @@ export const kindOf = (isQueue: boolean): string => (isQueue ? 'Queue' : 'Stream
 export function caseName(isQueue: boolean, nodeCount: number, load: Load): string {
   return `${kindOf(isQueue)}: ${counted(nodeCount, 'node')}, ${load.name}`
 }
+
+/** The stream of a busy service, on servers that have just started. */
+export const cold = { name: `${caseName(false, 3, loads[0]!)}, first 10 s`, nodeCount: 3, load: loads[0]!, seconds: 10 }

@@ -1,21 +1,21 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../benchmark.ts'
 import { UsageError } from '../flags.ts'
-import { percentile } from '../report/numbers.ts'
 import { terminalTable } from '../report/print.ts'
-import type { Figures } from '../report/rows.ts'
 import { oldBuildOf } from '../rig/against.ts'
 import { ownCheckout } from '../rig/machine.ts'
 import { inTurn } from '../rig/side-by-side.ts'
-import { caseName, type Load, loads, nodeCounts } from './cases.ts'
+import { caseName, cold, isMeasured, type Load, loads, nodeCounts } from './cases.ts'
 import { nats } from './nats.ts'
 import { rabbitmq } from './rabbitmq.ts'
 import { redis } from './redis.ts'
 import { rookery } from './rookery.ts'
+import { openService, type Service, type WarmUp, warmUp } from './service.ts'
 import type { Side, System } from './system.ts'
 import { jobTables } from './tables.ts'
 
 export const view = null
+
+const defaultWarmUpSeconds = 120
 
 /**
  * jobs: one Node service on Rookery, NATS, Redis and RabbitMQ, each with its own Node client, on one node and on three.
@@ -24,35 +24,68 @@ export const view = null
  * when every message is handled. A queue's worker acknowledges each message, and a stream's consumer only its position.
  * The file of each system has its settings. `--against` adds the brokers and the client of another build.
  *
+ * V8 needs up to a minute to compile a node's hot code. So each side is warmed until its rate is level, by the rule of the
+ * comparison with Kafka. A user meets the cold rate after each restart, so one more case has the first ten seconds.
+ *
  * scripts/install-rivals.sh installs the other systems. One that is missing is named and left out.
  * To compare: ratios within one run only. The client shares the machine's cores with the servers.
  */
 export async function run(context: Context): Promise<void> {
-  const { directory, seconds = 1, warmUp = 2 * seconds, runs, rows, results } = context
+  const { seconds = 1, results } = context
   const systems = systemsOf(context)
-  results.note(`Runs of ${seconds} s after a warm-up of ${warmUp} s, sides in turn`)
-  for (const nodeCount of nodeCounts) {
-    const isWanted = (isQueue: boolean, load: Load) =>
-      (isQueue || load.pauseMs === undefined) && matches(caseName(isQueue, nodeCount, load), rows)
-    if (!loads.some((load) => isWanted(true, load) || isWanted(false, load))) continue
-    await using stack = new AsyncDisposableStack()
-    const sides: Side[] = []
-    for (const system of systems) sides.push(...(await system.start({ nodeCount, directory, stack })))
-    for (const load of loads) {
-      await using channels = new AsyncDisposableStack()
-      const services: Service[] = []
-      for (const side of sides.filter(({ isQueue }) => isWanted(isQueue, load))) {
-        services.push(channels.use(await openService(side, load)))
-        await services.at(-1)!.measure(load.pauseMs === undefined ? warmUp : 0)
+  results.note(`Runs of ${seconds} s once the rate is level, sides in turn. A cold run has new servers and no warm-up`)
+  for (const nodeCount of nodeCounts) await measureWarm(context, systems, nodeCount, seconds)
+  if (matches(cold.name, context.rows)) await measureCold(context, systems)
+  if (results.rows.length === 0) throw new UsageError('No installed system has such a case: check --rows and --systems')
+  for (const table of jobTables(results.rows)) console.log(`\n${terminalTable(table)}`)
+}
+
+async function measureWarm(context: Context, systems: readonly System[], nodeCount: number, seconds: number) {
+  const { directory, warmUp: maxWarmUpSeconds = defaultWarmUpSeconds, runs, rows, results } = context
+  const isWanted = (isQueue: boolean, load: Load) =>
+    isMeasured(isQueue, nodeCount, load) && matches(caseName(isQueue, nodeCount, load), rows)
+  if (!loads.some((load) => isWanted(true, load) || isWanted(false, load))) return
+  await using stack = new AsyncDisposableStack()
+  const sides: Side[] = []
+  for (const system of systems) sides.push(...(await system.start({ nodeCount, directory, stack })))
+  for (const load of loads) {
+    await using channels = new AsyncDisposableStack()
+    const services: { readonly service: Service; readonly warmed: WarmUp | undefined }[] = []
+    for (const side of sides.filter(({ isQueue }) => isWanted(isQueue, load))) {
+      const service = channels.use(await openService(side, load))
+      // A load with pauses has no rate to level off. The loads before it have warmed the servers.
+      const warmed = load.pauseMs === undefined ? await warmUp(service, maxWarmUpSeconds) : undefined
+      if (warmed !== undefined) {
+        const verdict = `${warmed.isSteady ? 'warm' : 'STILL NOT WARM'} after ${warmed.warmUpSeconds} s`
+        console.log(`  ${caseName(side.isQueue, nodeCount, load)}, ${side.name}: ${verdict}`)
       }
-      for (let run = 0; run < runs; run++) {
-        for (const { side, measure } of inTurn(services, run))
-          results.add(caseName(side.isQueue, nodeCount, load), side.name, await measure(seconds))
+      services.push({ service, warmed })
+    }
+    for (let run = 0; run < runs; run++) {
+      for (const { service, warmed } of inTurn(services, run)) {
+        const { side, measure } = service
+        results.add(caseName(side.isQueue, nodeCount, load), side.name, await measure(seconds), warmed)
       }
     }
   }
-  if (results.rows.length === 0) throw new UsageError('No installed system has such a case: check --rows and --systems')
-  for (const table of jobTables(results.rows)) console.log(`\n${terminalTable(table)}`)
+}
+
+/** Every run of every side gets new servers. The client's process is not new. */
+async function measureCold({ directory, runs, results }: Context, systems: readonly System[]): Promise<void> {
+  for (let run = 0; run < runs; run++) {
+    for (const system of inTurn(systems, run)) {
+      for (let index = 0, count = 1; index < count; index++) {
+        await using stack = new AsyncDisposableStack()
+        const sides = await system.start({ nodeCount: cold.nodeCount, directory, stack })
+        const streams = sides.filter(({ isQueue }) => !isQueue)
+        const side = streams[index]
+        count = streams.length
+        if (side === undefined) continue
+        await using service = await openService(side, cold.load)
+        results.add(cold.name, side.name, await service.measure(cold.seconds))
+      }
+    }
+  }
 }
 
 function systemsOf({ against, directory, systems: wanted }: Context): System[] {
@@ -70,44 +103,4 @@ function matches(name: string, texts = ''): boolean {
     .toLowerCase()
     .split('|')
     .some((text) => name.toLowerCase().includes(text))
-}
-
-interface Service extends AsyncDisposable {
-  readonly side: Side
-  measure(seconds: number): Promise<Figures>
-}
-
-const text = 'x'.repeat(150)
-const catchUpTimeoutMs = 120_000
-let channelCount = 0
-
-async function openService(side: Side, { callers, pauseMs, concurrency }: Load): Promise<Service> {
-  let delays: number[] = []
-  const channel = await side.open({
-    name: `jobs-${channelCount++}`,
-    concurrency,
-    handle: ({ sentMs }) => void delays.push(performance.now() - sentMs),
-  })
-  const measure = async (seconds: number): Promise<Figures> => {
-    delays = []
-    let sentCount = 0
-    const startMs = performance.now()
-    const call = async () => {
-      do {
-        // A fixed pause could fall into step with a worker's polls.
-        if (pauseMs !== undefined) await sleep(pauseMs * (0.5 + Math.random()))
-        await channel.send({ sequence: sentCount++, sentMs: performance.now(), text })
-      } while (performance.now() < startMs + seconds * 1000)
-    }
-    await Promise.all(Array.from({ length: callers }, call))
-    for (const endMs = performance.now() + catchUpTimeoutMs; delays.length < sentCount && performance.now() < endMs; )
-      await sleep(1)
-    if (delays.length !== sentCount)
-      throw new Error(`${side.name} has handled ${delays.length} of ${sentCount} messages`)
-    const rate = (sentCount * 1000) / (performance.now() - startMs)
-    return { ...(pauseMs === undefined && { 'messages/s': rate }), 'ms p50': percentile(delays, 50) }
-  }
-  // The first messages wait for the consumer's connections.
-  await measure(0)
-  return { side, measure, [Symbol.asyncDispose]: async () => void (await channel.close()) }
 }

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { counted } from '../../src/base/index.ts'
+import { v8BackgroundSeconds } from '../rig/jit-compiler.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
 import type { Channel, ChannelOptions, Side, Site, System } from './system.ts'
 
@@ -14,7 +15,7 @@ async function start(system: string, checkout: string, { nodeCount, stack }: Sit
   const { connect }: typeof import('../../src/client.ts') = await load('client.ts')
   const { openQueue, work }: typeof import('../../src/queue.ts') = await load('queue.ts')
   const config = { 'default.replication.factor': nodeCount, 'min.insync.replicas': Math.min(2, nodeCount) }
-  const { port } = stack.use(await MeteredCluster.rookery({ checkout, nodeCount, config }))
+  const { port, nodes } = stack.use(await MeteredCluster.rookery({ checkout, nodeCount, config }))
   const bootstrapServers = `127.0.0.1:${port}`
   const kafka = stack.use(await connect({ bootstrapServers }))
 
@@ -39,6 +40,7 @@ async function start(system: string, checkout: string, { nodeCount, stack }: Sit
     [1, 12].map((partitions) => ({
       name: `${system}, ${counted(partitions, 'partition')}, syncs`,
       isQueue,
+      compilerSeconds: () => nodes.reduce((sum, { pid }) => sum + v8BackgroundSeconds(pid), 0),
       async open(options) {
         await kafka.createTopic(options.name, { partitions })
         return await (isQueue ? openWorker : openConsumer)(options)

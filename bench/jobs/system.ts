@@ -24,6 +24,8 @@ export interface Side {
   readonly name: string
   /** A worker acknowledges each job. Otherwise one acknowledgement covers all earlier messages. */
   readonly isQueue: boolean
+  /** The processor time of the servers' JIT compilers so far. Left out if they compile nothing while they run. */
+  compilerSeconds?(): number
   open(options: ChannelOptions): Promise<Channel>
 }
 

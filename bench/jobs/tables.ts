@@ -26,7 +26,11 @@ export function publishedJobTables(rows: readonly Row[]): string {
 export function serviceHeadline(stored: readonly Row[]): string {
   const load = loads[0]!
   const rows = publishable(stored.filter((row) => row.case === caseName(false, 3, load)))
-  const rateOf = (name: RegExp) => count(mediansOf(rows.find(({ system }) => name.test(system))!)['messages/s']!)
+  const rateOf = (name: RegExp) => {
+    const row = rows.find(({ system }) => name.test(system))!
+    if (row.isSteady === false) throw new Error(`'${row.case}' of ${row.system} was still warming up`)
+    return count(mediansOf(row)['messages/s']!)
+  }
   return (
     `On three nodes, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
     `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*no sync/)}, or ${rateOf(/^NATS.*syncs/)} if it waits for the disk.`
@@ -35,6 +39,7 @@ export function serviceHeadline(stored: readonly Row[]): string {
 
 function cellOf(row: Row | undefined): string {
   if (row === undefined) return ''
+  if (row.isSteady === false) return 'not steady'
   const { 'messages/s': rate, 'ms p50': delayMs } = mediansOf(row)
   return rate === undefined ? `${count(delayMs!)} ms` : `${count(rate)}/s`
 }

@@ -34,10 +34,10 @@ export class Results {
   }
 
   /** Adds one run to a row that `finish` stores, and shows it as progress. */
-  add(name: string, system: string, sample: Figures): void {
+  add(name: string, system: string, sample: Figures, warmUp?: Pick<Row, 'warmUpSeconds' | 'isSteady'>): void {
     const key = `${name}\n${system}`
     const samples = [...(this.#growing.get(key)?.samples ?? []), sample]
-    this.#growing.set(key, { case: name, system, ...this.#origin, samples })
+    this.#growing.set(key, { case: name, system, ...this.#origin, ...warmUp, samples })
     process.stderr.write(`  ${name}, ${system}: ${figuresText(sample)}\n`)
   }
 

@@ -10,7 +10,16 @@ export const keepCompilerThreads = ['-XX:-UseDynamicNumberOfCompilerThreads']
 
 /** Processor time of the JIT compiler threads in a JVM. Other processes have none. */
 export function compilerSeconds(pid: number): number {
-  return compilerThreads(pid).reduce((sum, { ticks }) => sum + (ticks * tickMs) / 1000, 0)
+  return secondsOf(compilerThreads(pid))
+}
+
+/** Processor time of the threads on which V8 compiles in a Node process. They also help to collect garbage. */
+export function v8BackgroundSeconds(pid: number): number {
+  return secondsOf(threadsNamed(pid, /\(V8Worker/))
+}
+
+function secondsOf(threads: readonly { readonly ticks: number }[]): number {
+  return threads.reduce((sum, { ticks }) => sum + (ticks * tickMs) / 1000, 0)
 }
 
 /** Shortens a warm-up on few cores, where the compiler would compete with dozens of the broker's threads. */
@@ -23,9 +32,13 @@ export function favourCompiler(pid: number): void {
 }
 
 function compilerThreads(pid: number) {
+  return threadsNamed(pid, /\(C[12] Compiler/)
+}
+
+function threadsNamed(pid: number, name: RegExp) {
   const directory = `/proc/${pid}/task`
   if (!existsSync(directory)) return []
   return statLines(directory)
-    .filter((line) => /\(C[12] Compiler/.test(line))
+    .filter((line) => name.test(line))
     .map(parseStat)
 }
