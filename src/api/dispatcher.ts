@@ -217,13 +217,19 @@ export class Dispatcher implements RequestHandler {
       throw error
     }
     const heapBytes = heapBytesOf(reader)
-    if (heapBytes === 0 || isOfBroker(served, header, request))
+    // A broker's request never waits for heap, because the requests that hold the heap may be waiting for it.
+    if (heapBytes === 0 || (isBetweenBrokers(served, header, request) && this.#mayActAsBroker(session)))
       return this.#answer(served, header, request, frame.length, session, steered, startMs)
     const room = this.#largeRequests.take(heapBytes)
     const takesTurns = reader.elementCount >= minElementsForTurns
     // A request that waits must not keep its objects, so it is decoded again.
     const large = { frame, heapBytes, room, takesTurns, request: room === undefined ? request : undefined }
     return this.#answerLarge(served, header, large, session, steered, startMs)
+  }
+
+  #mayActAsBroker(session: Session): boolean {
+    const { authorizer, coordination } = this.#services
+    return authorizer?.permissionsOf(session, coordination.image).has('clusterAction', 'cluster') ?? true
   }
 
   async #answerLarge(
@@ -376,11 +382,11 @@ interface LargeRequest {
   readonly request: object | undefined
 }
 
-/** A broker's request never waits for heap, because the requests that hold the heap may be waiting for it. */
-function isOfBroker({ api, access }: ServedApi, { apiVersion }: RequestHeader, request: object): boolean {
-  return (
-    access.cluster === 'clusterAction' || (api === apis.Fetch && replicaOf(request as FetchRequest, apiVersion) >= 0)
-  )
+/** True for the requests that brokers send to each other while a client's request waits for them. */
+function isBetweenBrokers({ api, access }: ServedApi, { apiVersion }: RequestHeader, request: object): boolean {
+  if (api === apis.Fetch) return replicaOf(request as FetchRequest, apiVersion) >= 0
+  if (api === apis.AddPartitionsToTxn) return apiVersion >= 4
+  return api === apis.WriteTxnMarkers || access.cluster === 'clusterAction'
 }
 
 function decodeAgain({ api }: ServedApi, frame: Buffer): object {
