@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { apis } from '../../../../src/protocol/index.ts'
+import { aclOf } from '../../../support/security/acls.ts'
+import { imageOf, uuid } from '../../metadata/support.ts'
 import { harness } from '../harness.ts'
 
 function body(timestamp: bigint) {
@@ -107,4 +109,20 @@ test('ListOffsets with replica id -2 asks any replica for its log end', async ()
   const { ask, replicas } = harness()
   await ask(apis.ListOffsets, 7, { ...body(-1n), replicaId: -2 })
   expect(replicas.listings).toMatchObject([{ byFollower: true, anyReplica: true }])
+})
+
+test.each([
+  ['a broker', 'User:ANONYMOUS', true],
+  ['a client that may only describe the topic', 'User:broker', false],
+])('a request for retention from %s reaches the leader only with ClusterAction', async (_, superUser, isHonoured) => {
+  const overrides = { 'authorizer.class.name': 'kafka.security.authorizer.AclAuthorizer', 'super.users': superUser }
+  const { ask, replicas, coordination } = harness({ overrides })
+  const { security } = imageOf({
+    type: 'AccessControlEntry',
+    id: uuid(1),
+    ...aclOf('allow ANONYMOUS describe topic orders'),
+  })
+  Object.defineProperty(coordination, 'image', { value: { ...coordination.image, security } })
+  await ask(apis.ListOffsets, 7, { ...body(-2n), replicaId: 2, needsRetention: true })
+  expect(replicas.listings).toMatchObject([{ needsRetention: isHonoured }])
 })
