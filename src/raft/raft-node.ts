@@ -1,3 +1,19 @@
+/**
+ * Runs one member of the quorum: it connects the pure `RaftCore` to a storage, a transport and a clock.
+ *
+ * Raft allows a node to confirm a vote or an entry only after that is on disk. To keep that order, everything goes through one
+ * loop, `#run`: take the queued messages and the tick, ask the core for a `Ready`, write it, send its messages, and deliver the
+ * committed entries. Only a leader sends before it writes, so that its followers' disks work at the same time as its own.
+ *
+ * Say that 50 proposals and 3 messages arrive during a write of 5 ms. None of them starts a write of its own. The next turn of
+ * the loop takes them all, with one sync. Messages go before the tick, so a heartbeat that waited during a slow write still
+ * prevents an election timeout. If too many messages wait, the newest are dropped, which Raft treats like a loss in the
+ * network. `SlowWrite` covers a write that takes so long that other nodes would miss this one.
+ *
+ * A failed write, a failed assertion or a listener that throws stops the node for good. Going on would be more available, but
+ * the node might then confirm what its disk lacks. The exception is a full disk on a sole voter, which waits for room because
+ * no other node could take over.
+ */
 import { assert, type Deferred, deferred, messageOf, type Uuid } from '../base/index.ts'
 import { nextTurn, type Timers } from '../platform/index.ts'
 import { RaftLog } from './core/log.ts'
@@ -47,14 +63,7 @@ const changeTimeouts = 30
 /** Time limit for a new leader to appear after a transfer, in election timeouts. */
 const handoverTimeouts = 3
 
-/**
- * One Raft member that runs: the core, its storage, a transport and a clock. Everything happens in one loop on the
- * event loop: messages and the tick in, `Ready` out, persisted, sent, delivered. While a write is under way proposals
- * and messages gather; the next write takes them all.
- *
- * Set the listeners before `start`; they are called synchronously, in order, never while another runs.
- * A listener that throws, an assertion and a failed write are faults: the node stops for good.
- */
+/** Set the listeners before `start`. They are called synchronously, in order, and never while another one runs. */
 export class RaftNode {
   readonly #core: RaftCore
   readonly #config: RaftConfig

@@ -1,3 +1,18 @@
+/**
+ * Adds or removes one voter, but only at a moment when that cannot stop the quorum.
+ *
+ * A change of the voters takes effect when it is appended, before it is committed. So a careless change can leave too few
+ * voters to commit anything, even its own undoing.
+ *
+ * Say that the voters are 1, 2 and 3, and that 3 is dead. An operator removes 2. The new majority would be both of 1 and 3, and
+ * the quorum would be lost. So a removal waits until a majority of the remaining voters has answered, and fails after one
+ * election timeout. Only answers after the request count. The leader's usual "heard recently" is no proof, because a new leader
+ * begins by counting every voter as just heard.
+ *
+ * Adding has a similar trap: with 3 dead, a fourth voter with an empty log would be needed for each commit. So the new voter
+ * first catches up as an observer, in rounds. Each round copies the log up to where it ended when the round began. The voter is
+ * added once a round takes at most an election timeout (Ongaro's thesis, §4.2.1).
+ */
 import { type Deferred, deferred } from '../base/index.ts'
 import type { MembershipRefusal } from './core/outcomes.ts'
 import type { RaftCore } from './core/raft.ts'
@@ -43,11 +58,7 @@ function isPassing(reason: MembershipRefusal): reason is PassingRefusal {
   return passing.has(reason)
 }
 
-/**
- * One change of voters, driven by the node's loop until it is committed. A new voter first catches up in rounds. Each
- * round copies the log up to where it ended at the round's start. The voter is added once a round takes at most an
- * election timeout (thesis §4.2.1).
- */
+/** One change of the voters. The node's loop drives it until it is committed or has failed. */
 export class VoterChange {
   readonly #core: RaftCore
   readonly #electionTicks: number

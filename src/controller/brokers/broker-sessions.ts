@@ -1,3 +1,19 @@
+/**
+ * Tells the active controller which brokers are alive. A session belongs to one run of a broker, which its broker epoch
+ * identifies.
+ *
+ * The basic rule is Kafka's: a broker is dead when no heartbeat has come for the session timeout. With that rule alone, every
+ * crash would stop writes for a whole timeout. So two kinds of evidence let the controller act sooner: the broker's connection
+ * has closed and its host refuses a new one (`gone`), or two voters have stopped hearing from it (`missed`).
+ *
+ * Such evidence can be wrong. Say that a firewall refuses new connections to broker 3, while its heartbeats still arrive.
+ * Broker 3 counts as gone, and its next heartbeat proves that wrong. It would be fenced and unfenced over and over. So after a
+ * wrong report, that kind of evidence is ignored for this run for a minute, and only the timeout applies.
+ *
+ * None of this is stored. A new controller starts from when its own node last heard from each broker, and gives an unknown
+ * broker a full session. Time in which the controller itself stood still does not count as silence. A mistake here moves
+ * leaders without need, but costs no records, because the new leader epoch fences the old leader.
+ */
 import { type BrokerEpoch, type BrokerId, failureLimits } from '../../base/index.ts'
 import type { BrokerRun } from '../requests.ts'
 
@@ -32,11 +48,7 @@ interface Session {
 /** Time for which crash reports are ignored after a wrong one. */
 const hintSuspensionMs = 60_000
 
-/**
- * Tracks which broker runs are alive. This is soft state of the active controller. A new controller seeds it from its
- * node's contacts, and gives an unknown broker a full session. A mistake costs a leader move but never data, because
- * epochs fence the effects. Callers pass in monotonic times in ms.
- */
+/** Callers pass in monotonic times, in ms. */
 export class BrokerSessions {
   readonly #sessionTimeoutMs: number
   readonly #sessions = new Map<BrokerId, Session>()

@@ -1,3 +1,22 @@
+/**
+ * Takes the leaderships from a broker that is alive but cannot do its work. We call that a step back.
+ *
+ * Sessions notice only a broker that stops sending heartbeats. A broker whose disk has stalled, or which its followers cannot
+ * reach, goes on sending them while its partitions take no writes. So a broker reports such trouble in its heartbeats, and this
+ * file decides whether it steps back, and when it returns.
+ *
+ * Fencing every broker that reports trouble would be simpler. But if a shared storage system stalls all three disks, that would
+ * leave no leader at all. So a step back is granted only while all other brokers are active and well, which means below half of
+ * the limits for trouble. At most one broker is stepped back at a time.
+ *
+ * Say that the disk of broker 2 stalls. Broker 2 is fenced, and others lead its partitions. It learns that from the heartbeat's
+ * response, because with a stalled disk it cannot store new metadata. It is unfenced after 5 s without trouble, or at once if
+ * another broker goes away or a partition needs it as its leader. Its leaderships may return 5 minutes after the step back.
+ * Both times double with each repeat, up to 32 times.
+ *
+ * If a fence would leave a partition without a leader, the broker only hands over its other leaderships, and serves the rest.
+ * So does a broker with a wrong clock, because it is still a sound follower.
+ */
 import { type BrokerEpoch, type BrokerId, failureLimits } from '../../base/index.ts'
 import {
   type BrokerImage,
@@ -49,19 +68,7 @@ const maxPenalty = 32
 /** A step back this long after the leaderships could return is no repeat. */
 const forgivenMs = 1_800_000
 
-/**
- * Decides whether a broker that reports trouble may step back, and when it returns. This is soft state of the active
- * controller: all that it causes is legal at any time.
- *
- * - A step back is granted only while all other brokers are active and well. So there is at most one, and nothing moves
- *   if all disks stall.
- * - It fences the broker. If that would leave a partition without a leader, the broker only hands over the other
- *   leaderships, as in a controlled shutdown, and serves the rest. So does a broker with a wrong clock, which is a
- *   sound follower.
- * - The broker learns of the fence from the response, because with a stalled disk its image never catches up.
- * - Another broker counts as well while it is below half of the limits for trouble.
- * - The broker stays fenced until it has been well for a while, or until the cluster needs it.
- */
+/** This state is in the active controller's memory only. Whatever it decides is a legal change at any time. */
 export class StepBacks {
   readonly #options: StepBacksOptions
   readonly #health = new Map<BrokerId, Health>()

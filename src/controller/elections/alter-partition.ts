@@ -1,3 +1,21 @@
+/**
+ * Decides on AlterPartition, the request with which a partition's leader asks to shrink or expand the ISR (KIP-497, KIP-841,
+ * KIP-903).
+ *
+ * The controller elects leaders from the ISR, so a replica may enter the ISR only while it has every committed record. The
+ * leader knows that when it sends the request, but the request may arrive much later. So the request names the partition epoch
+ * that it is based on, and is refused if anything has changed since. It also names each member's broker epoch, because a broker
+ * that has restarted may have lost records.
+ *
+ * A refusal alone is not always enough. Say that the leader asks twice to add broker 3, because the first request seemed lost.
+ * The second is refused, since broker 3 is fenced just then, and the leader goes on to commit records without broker 3. Now
+ * broker 3 returns, and the first request arrives. It would be accepted. So that refusal also stores an empty change, which
+ * raises the partition epoch and makes every copy of the request outdated.
+ *
+ * A repeat of a change that has been made is answered as a success, because its first response may have been lost. An ISR that
+ * holds every replica that a reassignment waits for completes the reassignment. That may take the leadership from the broker
+ * that asked.
+ */
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../base/index.ts'
 import type { MetadataImage, MetadataRecord, PartitionImage, TopicImage } from '../../metadata/index.ts'
 import { registeredRun } from '../brokers/brokers.ts'
@@ -13,11 +31,7 @@ import { type PartitionChange, PartitionRules, sameMembers } from './partition-c
 
 type Refusal = Extract<IsrChangeResult, { ok: false }>
 
-/**
- * Applies ISR changes requested by leaders (KIP-497, KIP-841, KIP-903). Checks in Kafka's order, each partition by
- * itself. A change whose answer was lost is answered again when it is repeated. An ISR that holds all that a
- * reassignment waits for completes it, and may so take the leadership from the broker that asks.
- */
+/** Checks each partition by itself, in the same order as Kafka, so that a leader gets the same errors. */
 export function alterPartition(
   image: MetadataImage,
   request: AlterPartitionRequest,

@@ -1,4 +1,18 @@
-/** Works out the columns of `election-table.ts` for one partition, and names the brokers that its outcome concerns. */
+/**
+ * Works out the columns of `election-table.ts` for one partition, and names the brokers that the outcome concerns.
+ *
+ * Usually the metadata knows a replica with every acknowledged record: a member of the ISR, or of the eligible leader replicas
+ * (ELR). If one can lead, it does, and no log is looked at. The hard case comes when all of them have lost records or are
+ * damaged. Then only the logs themselves can tell who has the most, so each broker reports its log.
+ *
+ * Say that broker 1 has a sound log that ends at offset 900, and that broker 2 cannot open its log. Electing broker 1 as "the
+ * longest readable log" would be simple. But broker 2 may have 1,000 records, and as a follower it would have to give up the
+ * last 100. So an unreadable log counts as possibly longer than any other, and the result is 'doubtful'. The table then makes
+ * the partition wait for an operator, unless unclean elections are allowed. A damaged log counts in the same way if its
+ * records, also those behind the damage, may reach further than the best sound log.
+ *
+ * No comparison is made before every running broker has reported. A broker that is down makes the reports 'partial'.
+ */
 import { assert, type BrokerId, type LeaderEpoch } from '../../base/index.ts'
 import { isTrusted, type Membership, type PartitionImage, type ReportedLog, standingOf } from '../../metadata/index.ts'
 import { type ElectionFacts, type Outcome, outcomeOf } from './election-table.ts'

@@ -1,3 +1,22 @@
+/**
+ * Turns a wish for a partition, such as "this ISR" or "without broker 2", into the record that changes the partition. It
+ * derives the leader, the eligible leader replicas (ELR) and whether the leader epoch moves. Fencing, shutdowns, reassignments
+ * and elections all come through here, so that they cannot disagree. It follows Kafka's PartitionChangeBuilder.
+ *
+ * Take replicas 1, 2 and 3 with `min.insync.replicas=2`:
+ *
+ *   Event                       ISR    ELR    Leader
+ *   broker 3 is fenced          1, 2          1        1 and 2 go on to commit records that 3 lacks
+ *   broker 2 is fenced          1      2      1        below the minimum nothing is committed, so 2 stays eligible
+ *   broker 1 is fenced          1      2      none
+ *   broker 2 returns            2      1      2        no acknowledged record is lost
+ *
+ * The third row differs from Kafka, which moves the last member to the ELR and leaves the ISR empty. Here the ISR is never
+ * empty: its last member stays in it without leading. Both ways elect the same replicas.
+ *
+ * That last member may turn out to have lost records, with no eligible replica left. The ISR then holds the last leader only as
+ * a placeholder, the partition is 'recovering', and no replica is trusted. `judge-copies.ts` then compares the logs.
+ */
 import { type BrokerId, isTrue, zeroUuid } from '../../base/index.ts'
 import {
   directoryOf,
@@ -69,12 +88,7 @@ export function isActive(image: MetadataImage, brokerId: BrokerId): boolean {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown
 }
 
-/**
- * Builds the change record for a partition's target state. After Kafka's PartitionChangeBuilder, but for one thing: the
- * ISR is never empty. Kafka moves its last member to the ELR, while here it stays in the ISR without leading; both
- * elect the same replicas. If that last member may have lost records and no eligible replica is left, the last leader
- * becomes a placeholder (see `Standing`), and the partition is 'recovering'.
- */
+/** Make one for each decision: it reads the active brokers and the cluster's settings once. */
 export class PartitionRules {
   readonly #image: MetadataImage
   readonly #active: ReadonlySet<BrokerId>

@@ -1,3 +1,20 @@
+/**
+ * Runs the controller's decisions one after the other, and holds each response until the records that it rests on are stored.
+ *
+ * Storing a decision takes a round of the quorum. Waiting for that before the next decision would allow only one decision for
+ * each round. So the loop decides on the *head* image: all stored metadata, plus its own decisions that are not stored yet.
+ *
+ * Say that two clients create the topic "orders" at the same time. The first decision is replayed on the head at once, so the
+ * second finds the topic and gets "already exists". But the second response must wait too, though it changes nothing. If this
+ * node loses its leadership before the first decision is stored, the topic may never exist. So every response waits for the
+ * highest entry that was decided up to its own turn. A loss of leadership discards the head, and fails all waiting requests.
+ *
+ * A controller that has been replaced may not know that yet. Asked to delete an ACL that its successor has created, it would
+ * find nothing to delete, and report success. So a decision that `needsProof` and has no records gets a NoOp record, which only
+ * the current controller can store.
+ *
+ * A decision that throws has a bug. Only its own request is rejected, and nothing of it reaches the head.
+ */
 import { assert, type Deferred, deferred } from '../../base/index.ts'
 import {
   historyRecords,
@@ -36,23 +53,7 @@ export interface ControllerLoopOptions {
 
 const maxUnsharedRecords = 20_000
 
-/**
- * Decides one request after the other, and holds each answer until what it rests on is stored.
- *
- * States: *inactive*, where every request is refused; `activate` makes it *active*, with the image of all that was
- * stored before; `deactivate` makes it inactive again. An append refused with 'not-controller' deactivates it as well.
- *
- * A decision sees the head image: all that is stored plus all that this loop decided itself. It is replayed on the head
- * when it is made, so that two requests in one turn can't both create a topic. Its answer waits for its last entry, or,
- * when it changes nothing, for the highest entry decided before it: what it saw might still be lost. Losing leadership
- * discards the head and fails all waiting requests at once.
- *
- * A replaced controller may not know that it is replaced, and finds nothing to change where its successor would. So a decision
- * that `needsProof` and has no records gets a NoOp record, which only the current controller can store.
- *
- * A decision that throws has a bug; its request is rejected with the error, nothing of it is in the head, and the
- * others go on.
- */
+/** Inactive until `activate`, and again after `deactivate` or an append that is refused with 'not-controller'. */
 export class ControllerLoop {
   readonly #sink: RecordSink
   readonly #probe: ControllerProbe | undefined

@@ -1,3 +1,22 @@
+/**
+ * Copies the leader's log to the other nodes, by appends, snapshots and heartbeats. `RaftCore` decides who leads and what is
+ * committed.
+ *
+ * A new leader does not know where a follower's log agrees with its own. Say that the leader has 100 entries, and the follower
+ * 60. The leader first probes: it sends one append after entry 100, and waits. The follower rejects it, with the hint that its
+ * log ends at 60. The next probe, after entry 60, is accepted. From then on the leader sends appends without waiting for their
+ * answers, up to the limits of `Inflights`. If entry 61 has been compacted, the leader sends its snapshot instead, one chunk at
+ * a time.
+ *
+ * Textbook Raft trusts that a follower never loses what it has acknowledged, and that equal index and term mean equal entries.
+ * Real disks break both assumptions:
+ *
+ * - A follower whose disk was rolled back rejects an append that follows an entry which it had acknowledged. It then gets a new
+ *   `Progress`, and is probed again. Otherwise it would be sent the same append until the next term.
+ * - Each append carries the checksum of the entry before it. A follower with another entry there answers that it has diverged.
+ *   If a majority of the voters says so, the leader stops itself. Otherwise the leader tells that follower to stop, but only
+ *   after it has committed an entry of its own term, which shows that a majority shares its history.
+ */
 import { crc32 } from 'node:zlib'
 import { assert, type Uuid } from '../../base/index.ts'
 import { crcAt, divergedError } from './divergence.ts'
@@ -37,10 +56,7 @@ export interface FollowersOptions {
 /** Election timeouts of silence after which an observer is dropped. */
 const observerTimeouts = 4
 
-/**
- * The leader's replication state for all voters and observers, itself included. Sends entries, snapshots and
- * heartbeats. Empty in other roles. `RaftCore` decides on leadership, commits and admission.
- */
+/** The leader's `Progress` for each voter and observer, itself included. It is empty in other roles. */
 export class Followers {
   readonly #options: FollowersOptions
   readonly #log: RaftLog

@@ -1,18 +1,25 @@
+/**
+ * The Raft log as `RaftCore` sees it: the entries on disk, overlaid by entries that are still being written.
+ *
+ * The core cannot wait for a write, so it must be able to go on with entries that the disk does not have yet:
+ *
+ *     firstIndex ........ stableIndex | unstable entries ........ lastIndex
+ *     applied <= handed out <= commit <= last
+ *
+ * Say that the disk has entries 1 to 10, and a new leader replaces 9 and 10. The overlay then begins at 9, and hides the disk's
+ * entries from there on. So the old tail is gone for the core at once, though the disk still has it. A snapshot from the leader
+ * hides the whole durable log in the same way.
+ *
+ * A write may finish after its entries were replaced again. That is why `stableTo` takes a term: by the index alone, it would
+ * mark the replacements as durable, and a leader could count a copy that no disk has.
+ *
+ * The voters are those of the last 'config' entry, committed or not. If that entry is replaced, the earlier voters apply again.
+ */
 import { assert } from '../../base/index.ts'
 import { decodeMembership } from './membership.ts'
 import type { Entry, LogIndex, LogView, Membership, Snapshot, Term } from './types.ts'
 
-/**
- * The log as the algorithm sees it: durable entries, overlaid by entries not yet written.
- *
- *     firstIndex ........ stableIndex | unstable ........ lastIndex
- *         applied <= handed out <= commit <= last
- *
- * The overlay hides the durable entries from its first index on, so a tail that was replaced in memory is gone at once,
- * before the disk knows. A snapshot from the leader hides the whole durable log in the same way.
- *
- * Membership comes from the last 'config' entry, committed or not. Replacing that entry rolls it back.
- */
+/** The durable entries, overlaid by those that are not written yet. */
 export class RaftLog {
   readonly #durable: LogView
   /** Entries not known to be durable; the first has index `#unstableFrom`. */

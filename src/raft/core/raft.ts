@@ -1,3 +1,35 @@
+/**
+ * The Raft algorithm for one member of the quorum: elections, the replication of the log, and changes of the voters. "Thesis"
+ * means Ongaro's dissertation, "Consensus: Bridging Theory and Practice".
+ *
+ * Raft's faults show only in rare orders of messages, timeouts and crashes. A test can produce such an order only if it
+ * controls all of them. So this class has no clock, no I/O and no promise. Its host, `RaftNode`, feeds it with `step` (a
+ * message), `tick` (time) and `propose`. The host then calls `ready`, writes and sends what the result says, and calls
+ * `advance`. More input may come between those two calls. Its effects are in the next `Ready`.
+ *
+ * For example, the leader of three voters gets a proposal. `ready` returns the new entry to write, and an append for each
+ * follower. One follower confirms the entry at once. That is still only one copy, because the leader's own copy counts only
+ * when `advance` says that it is on disk. Then two of three have the entry, and the next `Ready` hands it out as committed. A
+ * node's own vote counts by the same rule. A quorum of one needs no code of its own: it is its own majority.
+ *
+ *     follower --election timeout--> preCandidate --a majority would vote--> candidate --a majority has voted--> leader
+ *
+ * A node becomes a follower again when it sees a higher term, or a leader of its own term.
+ *
+ * In plain Raft, a node that times out raises its term at once. A node that was cut off for a minute would return with a high
+ * term, and unseat a healthy leader. Three rules prevent that:
+ *
+ * - Pre-vote (thesis §9.6): a node raises its term only after a majority has said that it would vote for the node.
+ * - Stickiness: a node that has heard from its leader within an election timeout ignores other candidates. With pre-vote alone,
+ *   a node that has lost only its link to the leader could unseat the leader again and again.
+ * - Check quorum: a leader that has not heard from a majority within an election timeout steps down. Otherwise the first two
+ *   rules could keep a useless leader in office.
+ *
+ * The last 'config' entry of the log names the voters (thesis §4), each by node id and directory id. So a voter that returns
+ * with an empty disk is another node, whose vote does not count. Such nodes are observers: they get the log if they ask for it,
+ * and never campaign. They still answer vote requests, because an entry that they have not seen yet may have made them voters.
+ * A leader that removes itself goes on until that entry is committed.
+ */
 import { assert, type Uuid, unreachable } from '../../base/index.ts'
 import type { Random } from '../../platform/index.ts'
 import { contradicts, divergedError } from './divergence.ts'
@@ -60,27 +92,7 @@ const quickCampaigns = 5
 const quickCampaignTicks = 3
 /** The votes need a round trip and two synced writes. */
 const quickVoteTicks = 4
-/**
- * One member of one Raft group, as a pure state machine: no clock, no I/O, no promise. The host loop is
- * `step`/`tick`/`propose`, then `ready`, do what it says, `advance`. Between `ready` and `advance` it may go on to
- * step, tick and propose; what comes of that is in the next `Ready`.
- *
- * States, and what moves a node between them:
- *
- *     follower --election timeout--> preCandidate --majority would vote--> candidate --majority voted--> leader
- *         ^---------- a higher term, a leader of this term, or (a leader) a majority not heard for a timeout ---|
- *
- *  - Pre-vote (thesis §9.6): nobody's term grows before a majority says that it would vote; a node that was cut off
- *    can't disturb when it comes back.
- *  - Stickiness: a node that heard from its leader within a timeout ignores other candidates; with pre-vote alone a
- *    node that lost only its link to the leader could unseat it for ever.
- *  - Check quorum: a leader that hasn't heard from a majority within a timeout steps down, so the two rules above can't
- *    keep a useless one.
- *  - A node's own vote, and its own copy of an entry, count when `advance` says that they are durable.
- *  - The last 'config' entry names the voters (thesis §4), by id and directory id. Other nodes get the log on request,
- *    are never counted and never campaign. They still answer vote requests: they may be voters already. A leader that
- *    isn't in its own membership goes on until the entry that removed it is committed.
- */
+/** One member of the quorum. The header of this file has its states and its rules. */
 export class RaftCore {
   readonly id: NodeId
   readonly directoryId: Uuid

@@ -1,3 +1,17 @@
+/**
+ * Reads a node's Raft state at the start, and proves that nothing is missing from it.
+ *
+ * After a crash, the log of a partition simply cuts off a torn tail. That would be wrong here. The key-value store has already
+ * dropped any write that was torn, so whatever else is missing had been synced, and probably acknowledged. Say that nodes 1 and
+ * 2 have committed entry 500, and node 2 then loses it unnoticed. Nodes 2 and 3 could elect a leader without that entry, and a
+ * committed change would be gone.
+ *
+ * So this file never repairs. It checks that the entries are contiguous, that each names the checksum of the one before it,
+ * that the log reaches the commit index, and that the store has everything that the file `quorum-state` names. If not, it
+ * throws. With `isDamage`, the caller may set the log aside and copy the metadata from other voters.
+ *
+ * Only a partly received snapshot is dropped without an error, because the leader can send it again.
+ */
 import type { Entry, HardState, LogIndex, Snapshot, SnapshotHeader } from '../core/types.ts'
 import {
   chunkKey,
@@ -45,10 +59,7 @@ export interface KeptPartial {
   readonly bytes: number
 }
 
-/**
- * Loads and verifies the store. Never repairs damage: the store has already dropped torn writes, so anything else
- * missing was acknowledged. Throws `RaftStorageError` with a remedy. `tidies` removes leftover snapshot chunks.
- */
+/** Throws `RaftStorageError`, with a remedy, if the store is damaged. `tidies` removes leftover chunks of snapshots. */
 export async function loadState(
   store: KeyValueStore,
   witnessed: QuorumState | undefined,

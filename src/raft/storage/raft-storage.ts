@@ -1,3 +1,24 @@
+/**
+ * Stores a node's Raft entries, its vote and its snapshot in a key-value store, which is LevelDB outside tests.
+ *
+ * Raft is safe only if a node never forgets a vote or an entry that it has confirmed. But LevelDB opens without an error after
+ * damage that has cost it synced writes, so we cannot rely on the store alone. Each entry carries its own checksum and that of
+ * the entry before it. And a separate file, `quorum-state`, notes the term, the vote and the last durable entry. `load.ts`
+ * compares the two at each start.
+ *
+ * Say that the file names entry 500, and the store ends at 480. The node then knows that it has lost entries, and does not vote
+ * as if it had them. The file must never claim more than the store has, so it is written after the store, and lowered before
+ * entries are replaced. A new vote goes into the file at once. For entries the file may lag by 100 ms or 256 entries, which
+ * spares each commit a second sync.
+ *
+ * All writes go through one queue: each starts when the one before it has finished. After a failed write or sync nobody knows
+ * what is on the disk. So nothing more is written, and every later call rejects with the first error. There are two exceptions:
+ *
+ * - On a full disk, if `setFullDiskPolicy` allows it, the write blocks the queue until there is room. The store is then
+ *   reopened and verified, and the write is repeated. That is safe, because nothing of it was acknowledged, and a repeat
+ *   changes nothing.
+ * - Without a free file descriptor, the write of `quorum-state` waits for one. To Raft that looks like a slow disk.
+ */
 import { crc32 } from 'node:zlib'
 import { assert, messageOf } from '../../base/index.ts'
 import { isDiskFull, isOutOfFiles, pause, type Timer, type Timers } from '../../platform/index.ts'
@@ -65,17 +86,7 @@ const outOfFilesRetryMs = 100
 
 const deletesPerBatch = 1000
 
-/**
- * The Raft state of one node on disk, mirrored in memory for the core.
- *
- * One queue: a write starts when the one before it is durable. A write or sync that failed poisons the storage: nothing
- * is written any more, every later call rejects with the first error. After a failed sync nobody knows what is on the
- * disk.
- *
- * A full disk is recoverable. If `setFullDiskPolicy` allows, the failed write blocks the queue until there is
- * room. The store is then reopened and verified, and the write is repeated. This is safe because the write is
- * idempotent and was not acknowledged. The quorum-state file also waits for a file descriptor, like a slow disk.
- */
+/** The Raft state of one node on disk, mirrored in memory for the core. */
 export class RaftStorage {
   #store: KeyValueStore
   /** True while waiting for disk space, and after that wait fails. */
