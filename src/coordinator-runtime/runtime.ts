@@ -1,3 +1,26 @@
+/**
+ * Runs the coordinators of one internal topic on this broker: a state machine for each partition that the broker leads. Groups,
+ * transactions and share state all use it, so their machines only decide, and never wait or write.
+ *
+ * A machine's state is the replay of its partition's log. A decision's records are applied to that state as soon as they are
+ * appended, before the followers have them. Waiting for each commit before the next decision would be simpler, but all groups
+ * of a partition would then share one write for each round of replication.
+ *
+ * The price is that the state may hold records that are lost later. So answers wait:
+ *
+ * - Say that a consumer commits offset 500. The response waits until the record is committed.
+ * - An OffsetFetch for that group arrives meanwhile, and sees 500. Its response waits for the same record. A read for another
+ *   group does not wait for it.
+ * - An answer without a write of its own also needs a proof that this broker still leads (`leadership-proofs.ts`), unless the
+ *   caller says that it `mayBeStale`.
+ *
+ * If an appended record turns out to be lost, the state no longer matches the log. It is not patched, but dropped and loaded
+ * again. A write that only takes too long stays in the state, since it may still be committed: its requests get an error that
+ * clients retry.
+ *
+ * A task, such as sending a transaction's markers, starts only when its records are committed. After a change of leaders, the
+ * new machine derives the unfinished tasks from its state.
+ */
 import { assert, type LeaderEpoch, messageOf, unreachable } from '../base/index.ts'
 import {
   type Clock,
@@ -70,9 +93,6 @@ const lastReloadMs = 30_000
 const maxBatchFramingBytes = 64
 const maxRecordFramingBytes = 24
 
-/**
- * The coordinators of one internal topic on this broker: a state machine for each partition that it leads.
- */
 export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never> {
   readonly #options: CoordinatorRuntimeOptions<M, R, E, K>
   readonly #ruleTime: Time

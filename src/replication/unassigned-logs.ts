@@ -1,3 +1,21 @@
+/**
+ * Removes the logs that the metadata does not assign to this broker, but deletes them only on evidence.
+ *
+ * The obvious rule is "delete what the metadata does not name". That rule empties every broker as soon as the metadata is
+ * wrong. Say that an operator restores Monday's metadata on Wednesday. A topic that was created on Tuesday is not in it, and
+ * its logs are the only copies of its records.
+ *
+ * So a log is deleted only if something shows that a controller has really taken it away:
+ *
+ * - This run of the broker has seen the change happen.
+ * - The metadata lists the topic as deleted.
+ * - The log notes where in the metadata's history it was last assigned, and today's metadata descends from that point.
+ *
+ * Tuesday's topic has none of these, so its logs are set aside, and `rookery strays` can bring them back. A log is also set
+ * aside if an unclean election may have left it with records that the leader lacks.
+ *
+ * A replica that has moved to other brokers stays until the partition has a sound leader there.
+ */
 import {
   type BrokerId,
   forEachBounded,
@@ -27,10 +45,7 @@ interface UnassignedLogsOptions {
 /** Each deletion rewrites the checkpoints of all partitions. Those that run together share that work. */
 const maxConcurrentDeletions = 256
 
-/**
- * Removes the logs that the metadata does not assign to this broker. As the log manager's judge, it finds the evidence
- * without which a log is only set aside. A replica that has moved to other brokers stays until one of those leads.
- */
+/** It is also the log manager's `DeletionJudge`. */
 export class UnassignedLogs implements DeletionJudge {
   readonly #options: UnassignedLogsOptions
   /** The topic ids of the replicas that this run saw a controller take away, by partition name. */

@@ -1,3 +1,18 @@
+/**
+ * Delivers some due records of a schedule topic in one transaction. The transaction writes each record to the target topic, and
+ * its successor to the schedule topic: a tombstone, or the next occurrence of a repeated record.
+ *
+ * Clients write to the schedule topic at the same time. Say that the reminder "a" is due, and while the round reads its
+ * contents, a client moves "a" to tomorrow. If the round now appended its tombstone for "a", that would delete tomorrow's
+ * reminder. A lock on the partition would prevent this, but would stop producers for as long as a delivery takes.
+ *
+ * So the round *claims* its records first. In a single turn of the event loop, it checks that the log has no newer record of
+ * those ids, and appends the successors. A client's write then comes either before the claim, and "a" is left out of this
+ * round, or after it, and counts as a new record. Only claimed records are sent to the target.
+ *
+ * A refusal by the target aborts the whole transaction. So schemas are checked beforehand, and a record that fails is set aside
+ * alone.
+ */
 import { allFinished } from '../base/index.ts'
 import type { ProducerRef } from '../coordinator-runtime/index.ts'
 import type { Pacer } from '../platform/index.ts'
@@ -30,7 +45,7 @@ const contentReasons: ReadonlySet<string | undefined> = new Set([
   'record-list-too-large',
 ])
 
-/** Delivers due records in one transaction. Each ends up deleted, set aside, or still taken if the round has failed. */
+/** Each record ends up deleted, set aside, or still taken if the round has failed. */
 export class DeliveryRound {
   readonly #parts: RoundParts
 

@@ -1,3 +1,21 @@
+/**
+ * Delivers the records of one partition of a schedule topic when they are due. It runs on that partition's leader, for one
+ * leader epoch.
+ *
+ * The partition's log is the only stored state. A record's key is its id, a later record with that key replaces it, and a
+ * tombstone cancels it. The scheduler reads the log, and keeps only the id, the due time and the offset of each pending record.
+ * It reads the contents again when they are due, so a million pending records fit in memory.
+ *
+ * Say that a reminder is due at 9:00. Sending it to the target topic and then writing its tombstone would deliver it twice if
+ * the broker died in between. The other order would lose it. So both go into one transaction (`delivery-round.ts`). All leaders
+ * of the partition use the same transactional id, so a new leader fences the old one, and aborts what that one has left open.
+ * It delivers nothing until it has read every committed record, because a cancellation may be among them.
+ *
+ * One record must not hold up the others. A record that the target refuses, or whose target partition cannot be written, is set
+ * aside in memory. It is tried again when the metadata or the settings change, and a refused one also once a minute.
+ *
+ * One loop does all the work, so no two steps overlap. Timers and new records only wake it.
+ */
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'
 import { scheduleTransactionalId, type TopicConfig } from '../config/index.ts'
 import type { Repeats } from '../cron/index.ts'
@@ -40,7 +58,6 @@ const refusedRetryMs = 60_000
 /** Records behind an open transaction may all be new ids. So many of them do not count towards the limit. */
 const maxUncountedRecords = 100_000
 
-/** Delivers the records of one partition, for one leader epoch. One loop does all its work, so no two steps overlap. */
 export class Scheduler {
   readonly replica: Partition
   readonly #options: SchedulerOptions

@@ -1,3 +1,23 @@
+/**
+ * The transactional ids of one partition of `__transaction_state`, and the rules that change them.
+ *
+ * A transaction writes to several partitions, on several brokers, and each needs a marker that says "commit" or "abort". If the
+ * coordinator simply wrote those markers, a crash could leave one partition committed and another aborted. So it first stores
+ * the decision, as one record. From then on the outcome is fixed, and any successor finishes the work.
+ *
+ *     Empty --a partition is added--> Ongoing --EndTxn--> PrepareCommit --all markers are written--> CompleteCommit
+ *                                             --EndTxn, a timeout or a new producer--> PrepareAbort --> CompleteAbort
+ *
+ * The client's commit is answered as soon as PrepareCommit is committed. Until the markers are written, requests for the next
+ * transaction get CONCURRENT_TRANSACTIONS, and the client retries them.
+ *
+ * Epochs keep an old instance out. Say that a service hangs in a transaction with epoch 4, and its replacement calls
+ * InitProducerId. The transaction is aborted with epoch 5, and the replacement's retry gets epoch 6. Whatever the old instance
+ * still sends is refused as fenced.
+ *
+ * In transaction version 2 (KIP-890), every end of a transaction raises the epoch, so a late request cannot slip into the next
+ * transaction. A client that has missed the response repeats its request with the epoch before. `previous` recognises that.
+ */
 import { assert, type ProducerId } from '../base/index.ts'
 import {
   answer,
@@ -53,7 +73,7 @@ const abortRetryMs = 500
 /** Limits for one turn of the sweep for expired ids. */
 const idsPerTurn = 5000
 
-/** The transactional ids of one partition of `__transaction_state`, and the rules that change them. */
+/** Each method only decides, and returns the records, timers and answers that follow. `CoordinatorRuntime` carries them out. */
 export class TransactionMachine implements StateMachine<TransactionRecord, TransactionTimer, Transaction> {
   readonly #config: TransactionConfig
   readonly #transactions = new TransactionTable()

@@ -1,4 +1,19 @@
-/** The harm that no way back undoes and no probe shows: deleted records, and applications that are locked out. */
+/**
+ * Finds, before a deploy changes anything, the harm that its other checks cannot catch: deleted records, and locked-out
+ * applications.
+ *
+ * A deploy probes each changed node, and takes the change back if the node fails. That does not help against a shorter
+ * retention, because the node works perfectly while it deletes records that no rollback restores. It does not help against a
+ * new CA either, because the probe trusts that CA and the applications may not.
+ *
+ * Say that one operator raised the retention to 90 days last week. Today a colleague deploys from an older copy of the folder,
+ * which still says 7 days. That deploy is refused: it would delete records, and the hosts' notes show that this folder has
+ * missed a deploy. A missing file of shared settings counts as the same kind of accident.
+ *
+ * Refusing every shorter retention would be simpler, but would break the scripts of operators who mean it. So a deletion from a
+ * current, complete folder only gets a warning that names the topics. Certificates from a CA that the nodes do not trust yet
+ * are refused. `--allow-deletion` and `--allow-lock-out` override the two refusals. Everything else here is a warning.
+ */
 import { counted, listText } from '../../base/index.ts'
 import { type AnyKey, brokerKeys, namesSecret } from '../../config/index.ts'
 import { sharedSettingsFile } from '../init/cluster-plan.ts'

@@ -1,3 +1,20 @@
+/**
+ * Commits a consumer's progress in all its partitions: as offsets, or in one transaction with the handlers' outputs.
+ *
+ * Letting each handler commit its own record would be simple, but wrong in two ways. Handlers run side by side, so record 12
+ * may finish before record 10, and a commit of 13 would skip record 10 after a crash. So the position is the end of the
+ * unbroken run of finished records (`window.ts`). And two commits in flight could overtake each other, which would move the
+ * offset back. So there is one loop, with one request or transaction at a time. It commits every 200 ms, or at once if somebody
+ * waits for it.
+ *
+ * A rebalance adds a third trap. Say that the consumer notes offset 500 of a partition, waits for something, and meanwhile
+ * loses the partition and joins the next generation. Sent with the new identity, that commit would be accepted, and would
+ * overwrite the new owner's progress. So positions, outputs and the member's identity are read in one step, without an `await`
+ * between them.
+ *
+ * If a transaction fails, its outputs may or may not be stored. The committer does not guess. It tells the consumer to start
+ * those partitions again at the offsets that the group has, and their records are handled again from there.
+ */
 import { maxTimerMs, messageOf, partitionName } from '../../base/index.ts'
 import { type Platform, pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -60,11 +77,6 @@ const abortCodes: readonly number[] = [
   ErrorCode.UNKNOWN_PRODUCER_ID,
 ]
 
-/**
- * Commits the progress of all partitions, one request or transaction at a time, so that no commit overtakes another.
- * Positions, outputs and the member's identity are read in one step. A lost partition is therefore never committed under
- * the identity of a later generation.
- */
 export class Committer {
   /** Resolves when the commit that is under way is over. */
   settled: Promise<unknown> = Promise.resolve()

@@ -1,3 +1,19 @@
+/**
+ * A producer's requests to one broker. The producers of a `Cluster` share the connection.
+ *
+ * Kafka's clients leave the size and the timing of requests to settings such as `linger.ms`, and no single value suits both a
+ * loopback and a mobile link. This class measures instead.
+ *
+ * Size: a request must be answered within its attempt. Over a link of 60 kB/s, a request of 1 MB would time out at every
+ * attempt, though the broker is healthy. So requests start at 64 KiB, and grow to what the link carries in a fifth of an
+ * attempt, up to 1 MB. After a request without a response they start small again.
+ *
+ * Timing: each request costs the broker a sync and a round of replication. Say that 100 callers each wait for one small record.
+ * Every response frees a few of them, whose next records would leave at once in a tiny request. So while a response of a near
+ * broker is due, small batches wait for it, and then leave together (`link-delay.ts`). They wait at most 50 ms, because that
+ * response may hang on a failed follower which their own partitions do not have. A record on an idle link never waits, and a
+ * distant broker gets up to eight requests at a time.
+ */
 import { partitionName } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import { apis, ErrorCode, type ProduceResponse } from '../../protocol/index.ts'
@@ -38,7 +54,6 @@ const minRequestBytes = 64 * 1024
 /** A response that takes longer may wait for a failed follower, which the held records' partitions need not have. */
 const maxHoldMs = 50
 
-/** A producer's requests to one broker. The producers of a `Cluster` share the connection. */
 export class BrokerLink {
   /** The size of the next request. It follows the speed of the link. */
   requestBytes = minRequestBytes

@@ -1,3 +1,17 @@
+/**
+ * Tells `BrokerLink.holdsBack` whether it pays to hold a small request back until the previous one has its response.
+ *
+ * Holding back lets more records share one request, and so one sync and one round of replication. That pays when the broker is
+ * near. With a round trip of 0.2 ms and a Produce of 3 ms, nearly all of the wait is the broker's work, and fewer requests mean
+ * less of it. Over a link of 50 ms, it would only add up to 50 ms to each record. A fixed limit of one request in flight would
+ * be simpler, but would slow down every distant client.
+ *
+ * So two times are compared: that of a probe, which the broker answers from memory, and that of a Produce. Only the minimum of
+ * each is kept, because all other samples include time in a queue. Holding back pays if the probe takes under 2 ms, and under
+ * half as long as a Produce. A broker that never answers a Produce within 20 ms waits for a far follower or a slow disk, so
+ * nothing is held back for it.
+ */
+
 /** At this round trip, the wait for an earlier response costs more than a shared request saves. */
 const farMs = 2
 /** A broker that never answers sooner than this waits for a far follower or a slow disk, and is not busy. */
@@ -6,10 +20,6 @@ const slowBrokerMs = 20
 const maxProbes = 16
 const probeIntervalMs = 100
 
-/**
- * Tells whether a link's delay is the broker's work or the distance. It keeps the least times of a connection, because the
- * others include waits in queues.
- */
 export class LinkDelay {
   #roundTripMs = Number.POSITIVE_INFINITY
   #produceMs = Number.POSITIVE_INFINITY

@@ -1,3 +1,25 @@
+/**
+ * A producer's batches for one partition, in the order of the calls. It decides what is sent next, and does no I/O.
+ *
+ * Each record must be stored once and in order, though requests fail and several are in flight. Sending one batch at a time
+ * would be simple, but would allow only one batch for each round trip. So batches carry sequence numbers (KIP-98), and up to
+ * five are in flight. Say that A, B and C are sent, and A fails. The broker refuses B and C, because their sequences leave a
+ * gap. The queue waits until nothing is in flight, and starts again at A.
+ *
+ * That works only while the broker knows the producer. Otherwise it accepts any sequence as the first, and B could overtake A.
+ * So only one batch is in flight, except within a second after an acknowledgement.
+ *
+ * The central question after a failure is whether a batch `mayBeStored`. A batch without a response may be. A batch that was
+ * refused as too large is not.
+ *
+ * - A batch that may be stored keeps its numbers for ever, so that the broker recognises a repeat. If it cannot be sent with
+ *   them, it fails, and the error tells the caller that it may be stored.
+ * - A batch that is certainly not stored may get new numbers. When a batch has failed for good and left a gap, the queue raises
+ *   its epoch, and starts the later batches at sequence 0. A transactional producer cannot, because its coordinator owns the
+ *   epoch.
+ *
+ * A batch that is too large is halved. A batch with a bad record is divided, so that only that record fails.
+ */
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Clock } from '../../platform/index.ts'
 import { ErrorCode, type RecordParts } from '../../protocol/index.ts'
@@ -73,7 +95,6 @@ const notStoredCodes: ReadonlySet<number> = new Set([
   ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
 ])
 
-/** The batches of one partition, in the order of the calls. It decides what is sent next, and does no I/O. */
 export class PartitionQueue implements TopicPartition {
   readonly topic: string
   readonly partition: number

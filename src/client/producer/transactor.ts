@@ -1,3 +1,19 @@
+/**
+ * Runs the transactions of one transactional id, one after the other. A transaction commits when the caller's function has
+ * returned and all its sends have succeeded, even those that it did not await. Otherwise it is aborted.
+ *
+ * After a failed transaction, requests of it may still be on their way. They must not become part of the next one. So every
+ * failure ends the producer's epoch, and the next transaction begins with a new InitProducerId.
+ *
+ * That request could simply take the id anew each time, as it does the first time. But say that a deploy has started a second
+ * instance of the service with the same id, and that this has fenced the first. The first would then take the id back, and the
+ * two would fence each other for ever. So a later InitProducerId names the epoch that this process last had, and is refused if
+ * another process has taken the id. All later transactions here then fail.
+ *
+ * There are two exceptions. A coordinator also fences a producer whose transaction it has aborted at the timeout.
+ * `CoordinatorSession.hasTimedOut` recognises that, and the id is then taken anew. And an id that this class has made up is
+ * known to no other process, so it is always taken anew.
+ */
 import { deferred } from '../../base/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
@@ -28,10 +44,6 @@ interface Epoch {
 const maxIdleMs = 60_000
 const fencedCodes: ReadonlySet<number> = new Set([ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH])
 
-/**
- * Runs the transactions of one transactional id, one after the other. The first one fences the id's earlier users. Once
- * another process has taken the id, all later transactions fail: taking it back would fence the rightful owner.
- */
 export class Transactor {
   readonly #cluster: Cluster
   readonly #options: ProducerOptions

@@ -1,3 +1,20 @@
+/**
+ * Notices a silent peer well before its session ends.
+ *
+ * A machine that loses its power closes no connection, so only its silence shows that it is gone. Waiting for the session
+ * timeout would stop writes for all that time. A much shorter timeout would fence healthy brokers, because heartbeats wait for
+ * the broker's event loop and for Raft's disk. So nodes ping each other beside Raft's loop, and away from the broker's. Neither
+ * a slow disk nor a busy broker makes a node silent here.
+ *
+ * A peer is *missed* when nothing has come from it, on any stream, for its limit. One node's word is not enough, since the
+ * fault may be its own link. Pings and pongs carry the ids that their sender misses. Say that node 3 dies: the controller on
+ * node 1 misses it, hears that voter 2 misses it too, and fences it. If only the link between 1 and 3 is cut, node 2 does not
+ * agree, and the session timeout decides.
+ *
+ * The limit adapts. It is four times the longest recent delay of that peer or stall of this node, but at least a fixed floor,
+ * and at most the session timeout. It goes by the maximum, and not by a mean and a deviation, because pauses are far from
+ * normally distributed. A peer that is new, or that answers pings on its broker's event loop, gets the whole session timeout.
+ */
 import { failureLimits } from '../../base/index.ts'
 import { type Clock, LoopClock, type Timer, type Timers } from '../../platform/index.ts'
 import type { Hello, Probe } from '../../rpc/index.ts'
@@ -53,16 +70,6 @@ const delayFactor = 4
 const observeMs = 2000
 const maxMemoryMs = 600_000
 
-/**
- * Notices a silent peer well before its session ends. It runs beside Raft's loop and away from the broker's, so neither
- * a slow disk nor a busy broker makes a node silent.
- *
- * A peer is *missed* when nothing came from it, on any stream, for its limit. Pings and pongs carry the missed ids, so
- * that the controller can ask for a second witness.
- *
- * The limit adapts to the longest recent delay of the peer and stall of this node, up to the session timeout. It takes
- * the maximum, because pauses are far from normally distributed.
- */
 export class SilenceWatch {
   readonly #options: SilenceWatchOptions
   readonly #peers = new Map<number, Peer>()

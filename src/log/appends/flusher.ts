@@ -1,3 +1,23 @@
+/**
+ * Tracks how safe a log's records are, and runs the syncs of the log's own segments. There are three offsets, all exclusive:
+ *
+ *     syncedOffset <= flushedOffset <= writtenOffset <= log end offset
+ *
+ * - Written records have been handed to the system. They survive the end of the process.
+ * - Flushed records survive a power loss, in the segments or in the journal.
+ * - Synced records are durable in the segments, so the journal may forget them.
+ *
+ * Acknowledgements wait for `storedOffset`. That is the flushed offset, or the written one if the topic does not wait for
+ * syncs.
+ *
+ * A sync for each append would allow only a few hundred appends a second on a usual disk. So one sync runs at a time, and
+ * appends share the next one. Say that 40 batches arrive while a sync runs, or while it waits for its turn among the other
+ * logs. They cost one more sync together. A sync counts only for the log end that it saw at its start, because later bytes may
+ * have missed it.
+ *
+ * A failed sync is never retried. The system may have dropped the unwritten pages, so a second sync could succeed without
+ * storing them. The log goes offline instead, and must be recovered.
+ */
 import { type Deferred, deferred, maxTimerMs, type Offset } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
@@ -37,15 +57,6 @@ interface FlusherOptions {
   onSyncFailed(error: unknown): void
 }
 
-/**
- * The three offsets that say how safe a log's records are, and the syncs of its own segments.
- *
- * `syncedOffset <= flushedOffset <= writtenOffset <= LEO`, all exclusive. Written records survive the end of the process.
- * Flushed records survive a power loss, in the segments or in the journal. Synced records need no journal.
- *
- * One sync runs at a time. All that is appended while it runs, or while it waits for its turn among the other logs, shares
- * the next one. A failed sync ends it for good.
- */
 export class Flusher {
   readonly #options: FlusherOptions
   readonly #log: FlushedLog

@@ -1,4 +1,19 @@
-/** Recovery after a crash, in two steps: `inspectSegments` reads and judges, and `applyRecovery` changes the files. */
+/**
+ * Recovers a log after a crash: it finds the last sound batch, and makes everything up to there durable.
+ *
+ * A bad batch can be a write that the crash interrupted, or damage to records that had been acknowledged. Cutting the log at
+ * the first bad batch would treat both alike, and could drop gigabytes of sound records without a word. The recovery point,
+ * below which the log is known to have been synced, tells the two apart.
+ *
+ * Say that the recovery point is 1,000. A bad batch at offset 1,020 is a torn tail: the log is cut there, and the replica is
+ * put in doubt, because the recovery point may have lagged. A bad batch at offset 700 is damage: the load fails with
+ * `DamagedLogError`, and no file is changed. That is why there are two steps. `inspectSegments` only reads, and asks
+ * `verdicts.ts`. `applyRecovery` changes the files once the whole log has been judged.
+ *
+ * Sound batches above the recovery point need care too. If only the process has died, they may be in the page cache alone.
+ * After a failed sync, the system may even count them as written though the disk lacks them, and another sync would do nothing.
+ * So they are written again, synced, and read back from the disk before the log trusts them.
+ */
 import { assert, type LeaderEpoch } from '../../base/index.ts'
 import type { BatchView } from '../../protocol/index.ts'
 import type { LogEnvironment } from '../environment.ts'

@@ -1,3 +1,18 @@
+/**
+ * Reads every log once in an interval, to find damage while other replicas still have the records.
+ *
+ * Every read of a batch checks its checksum, but that is not enough. A follower's copy is hardly ever read, and neither are old
+ * records. Say that a sector of a follower goes bad in March, and the other replicas' disks are replaced in June by copying
+ * from it. The damage would show only then, with no sound copy left. The scrubber finds it in March, and the node repairs the
+ * range from another replica.
+ *
+ * Closed segments are read past the page cache. An ordinary read might get the sound bytes that the cache still holds, and
+ * would push out the pages that consumers need. The active segment is read in the ordinary way, because its last bytes may be
+ * in memory only.
+ *
+ * The reads are limited to `maxBytesPerSecond`, and yield to commits. The time of each log's last check is stored, so a restart
+ * does not begin all over again: the log that has gone unchecked for longest comes first.
+ */
 import { CleanerPace } from '../cleaning/cleaner-pace.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import type { ReplicaIntegrity } from '../directory/replica-integrity.ts'
@@ -18,10 +33,6 @@ interface ScrubberOptions {
   readonly maxBytesPerSecond: number
 }
 
-/**
- * Reads every log once in an interval, so that damage is found while other replicas still have the records. Closed
- * segments are read past the page cache: it may hide what the disk holds, and the consumers need it.
- */
 export class Scrubber {
   readonly #options: ScrubberOptions
   readonly #pace: CleanerPace

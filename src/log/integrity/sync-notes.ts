@@ -1,15 +1,21 @@
 /**
- * Recovery points between two checkpoints. A note is written right after a segment's sync, and is never synced itself.
- * So a note may be lost, but is never wrong. Recovery uses it to distinguish corruption from an unfinished write.
+ * Keeps the logs' recovery points up to date between two checkpoints.
+ *
+ * Recovery takes a bad batch above the recovery point for a torn tail, and cuts it off. The checkpoint of recovery points is
+ * stored only about once a minute. Say that it has offset 1,000, and the log was synced up to 9,000 before a crash. Damage at
+ * offset 2,000 would then pass for a torn tail, and 7,000 acknowledged records would be cut.
+ *
+ * Storing the checkpoint after each sync would add a second sync to every commit. So instead, a note is written right after a
+ * segment's sync, and is never synced itself. A note survives the death of the process, but may be lost with the power. It is
+ * never too high, because it is written after the fact, and is removed before a truncation or a deletion could outdate it. A
+ * lost note only means that recovery goes by the checkpoint.
  *
  * A file `sync-notes-<thread>.<number>` has one slot for each log. Numbers are little-endian.
  *
- * | slot      | type    |                                  |
- * |-----------|---------|----------------------------------|
- * | crc       | uint32  | CRC-32 of the rest               |
- * | offset    | float64 | the recovery point               |
- * | name size | uint16  |                                  |
- * | name      | ASCII   | `<topic>-<partition>`            |
+ *   crc         uint32    CRC-32 of the rest
+ *   offset      float64   the recovery point
+ *   name size   uint16
+ *   name        ASCII     `<topic>-<partition>`
  */
 import { join } from 'node:path'
 import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'

@@ -1,3 +1,28 @@
+/**
+ * The journal of one log directory and thread. One write, with one sync, stores the new batches of all its logs.
+ *
+ * A record is acknowledged only when it is on disk. A producer of keyed records may send a small batch to each of 500
+ * partitions in one request. Syncing each partition's own segment would take 500 syncs for that request. Instead, a *commit*
+ * appends all 500 batches to one journal file, and syncs that. The batches reach their segments later, in larger writes. After
+ * a crash, `replay.ts` copies them there.
+ *
+ * The journal must not grow for ever, so it has two files. Commits fill one. A *checkpoint* switches to the other, has the logs
+ * sync their segments, and then reuses the first file. If the second file fills before that is done, logs sync their own
+ * segments, which slows producers down. They also do so while the disk is nearly full, and the journal's files are then
+ * removed.
+ *
+ * An entry says "these bytes belong at this position of this segment". After a truncation, a replay of such an entry would
+ * bring the removed records back. So a log first writes a *fence*, which cancels all its earlier entries.
+ *
+ * These invariants hold, and are asserted:
+ *
+ * - One commit runs at a time. So does one of: the opening, a checkpoint, the removal of the files.
+ * - Commits never go to the file that is being checkpointed, and no commit runs while that file is closed for reuse.
+ * - A log is told of a durable entry only after a sync has covered that entry.
+ *
+ * An error in any of these steps takes the directory offline, and leaves the files for a replay. So does a log that a bug has
+ * stopped before its checkpoint.
+ */
 import { allFinished, assert, type Deferred, deferred, keepHiddenClass, type Offset } from '../../base/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
@@ -75,15 +100,6 @@ interface Fence {
   readonly done: Deferred<void>
 }
 
-/**
- * The journal of one log directory and thread. One write, with one sync, stores the new batches of all its logs.
- *
- * It has two files. Commits fill one. A checkpoint switches to the other, has the logs sync their segments, and renames
- * the first file for reuse. If the second is full before that, logs sync their own segments, which slows producers down.
- *
- * One commit runs at a time, and so does one of: opening, a checkpoint, the removal of the files. An error in any of them
- * takes the directory offline and leaves the files for a replay. So does a log that a bug stopped before its checkpoint.
- */
 export class Journal {
   readonly #environment: LogEnvironment
   readonly #directory: string

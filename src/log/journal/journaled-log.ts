@@ -1,3 +1,21 @@
+/**
+ * One log's use of its directory's journal. For each commit it chooses between an entry in the journal and the log's own
+ * segment.
+ *
+ * Sending everything through the journal would be simpler, but the journal writes each byte twice. That pays for a batch of 200
+ * bytes, which shares one sync with hundreds of others. For a batch of 1 MB it would only halve the disk's throughput. So large
+ * appends sync their own segment. `disk/commit-route.ts` sets the size from which they do.
+ *
+ * The two ways must add up to a log without holes. Say that a sync has covered the active segment up to byte 4,000, and the
+ * segment now ends at 4,600. The next durable entry holds exactly the bytes from 4,000 to 4,600. A replay can then rebuild the
+ * segment from what was synced, plus the entries in their order.
+ *
+ * That needs a segment which a sync has covered before, with its name. So a log's first append, and the first after a roll,
+ * sync the segment directly. In return, a replay never has to create a file: if a segment is missing, it was deleted on
+ * purpose.
+ *
+ * Any other change of the files, such as a truncation or a compaction, must run inside `fenced`, or a replay could undo it.
+ */
 import { assert, type Offset } from '../../base/index.ts'
 import type { FlushedLog, Flusher } from '../appends/flusher.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -22,12 +40,6 @@ const urgentFlushBytes = 6 * 1024 * 1024
  */
 const syncMemory = 0.8
 
-/**
- * One log's use of its directory's journal. For each commit it chooses between an entry and the log's own segment.
- *
- * A durable entry starts where the durable bytes of the active segment end, so the flushed offset never passes a hole. It
- * needs a segment that a sync has covered before. First appends and rolls therefore sync directly, and a replay creates nothing.
- */
 export class JournaledLog implements JournalMember, LogWithBytesBehind {
   readonly key: Buffer
   readonly #log: FlushedLog

@@ -1,3 +1,23 @@
+/**
+ * Replays a journal after a crash or a disk error. Acknowledged batches may then be only in the journal, and not in their
+ * segments.
+ *
+ * Each entry names a segment and a position in it, so the replay simply writes the bytes there again. It does not append to the
+ * log or look at offsets. So it changes nothing if the segment had the bytes already, and it can be repeated after a crash at
+ * any step. It must run before `integrity/recovery.ts`, which would cut a log at the first hole.
+ *
+ * Three kinds of entry are skipped: those that a later fence of their log cancels, those whose segment has been deleted, and
+ * those of an earlier topic of the same name.
+ *
+ * A commit with a wrong checksum can mean two things. Say that commit 7 is unreadable. If it is the last one, the crash
+ * probably tore it, and it was never acknowledged. But each commit names the last one that had been synced before it. If commit
+ * 8 names commit 7, then 7 was on disk and has been damaged since, so acknowledged records are gone. Treating every bad commit
+ * as the journal's end would hide that loss. So damage is an error, unless the caller passes `onDamage`: then the sound commits
+ * are replayed, and the files are kept aside.
+ *
+ * A last commit that was damaged later looks just like a torn one. So in both cases, and when a journal file is missing, the
+ * caller is told that records may be missing, before anything is changed.
+ */
 import { join } from 'node:path'
 import { forEachBounded, type Offset, suggested, type Uuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
@@ -100,10 +120,7 @@ async function readFiles(files: Files, directory: string, names: readonly Journa
   return { partitions: [...byKey].map(([key, ranges]) => ({ ...parseJournalKey(key), ranges })), damage, torn }
 }
 
-/**
- * Copies a journal into the segments, syncs them and removes it. It runs before recovery, because
- * recovery truncates. It truncates nothing itself, so it can be repeated after a crash at any step.
- */
+/** Copies a journal into the segments, syncs them, and removes the journal. */
 export async function replayJournal(
   environment: Environment,
   directory: string,

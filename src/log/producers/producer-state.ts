@@ -1,3 +1,23 @@
+/**
+ * What a log knows of its producers: the epoch, the last five batches and the open transaction of each.
+ *
+ * A producer that gets no response cannot know whether its batch was stored, so it sends the batch again. To store it only
+ * once, an idempotent producer numbers its records (KIP-98). Say that the log has its sequences 0 to 9 and 10 to 19:
+ *
+ *   The next batch has   Verdict
+ *   20 to 29             it is appended
+ *   10 to 19             a duplicate: the response names the offsets that the batch already has
+ *   30 to 39             refused, because it would overtake a batch that is missing
+ *   an older epoch       refused, because a newer instance of the producer has fenced this one
+ *
+ * Five batches are kept, because a client may have five in flight. A producer that the log does not know may begin with any
+ * sequence, since its state may have expired. `replication/leader/first-batches.ts` keeps such a producer's batches in order.
+ *
+ * The state follows from the batches in the log, apart from the producers that `ProducerMemory` has forgotten. So it needs no
+ * replication of its own: a follower builds it as it appends, and a start replays the log from the last snapshot. Kafka's
+ * snapshots hold only each producer's last batch. Ours hold all five, or a crash right after a roll would make the log refuse
+ * the retries of batches that it has.
+ */
 import { assert, type Offset, type ProducerEpoch, type ProducerId } from '../../base/index.ts'
 import { type BatchView, readMarker } from '../../protocol/index.ts'
 import type { FileContent } from '../segments/handle-pool.ts'
@@ -27,10 +47,6 @@ export type ProducerVerdict =
 
 const mayAppend: ProducerVerdict = { kind: 'append' }
 
-/**
- * A log's producers: the epoch, the last five batches and the open transaction of each. A pure function of the
- * batches in the log and of what `ProducerMemory` forgets, so it is rebuilt by replaying them, from a snapshot on.
- */
 export class ProducerState implements HeldProducers {
   readonly number: number
   keptCount: number

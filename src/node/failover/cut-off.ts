@@ -1,3 +1,24 @@
+/**
+ * Decides whether this broker is cut off: the cluster has probably replaced it as a leader, and its own metadata cannot show
+ * that.
+ *
+ * Say that a network fault separates broker 1 from the other brokers, but not from its clients. The others elect new leaders.
+ * Broker 1 still believes that it leads, so it keeps its clients, and acknowledges writes with `acks=1` that will all be lost.
+ * It has to notice that by itself, and send its clients away.
+ *
+ * "The controller no longer confirms my heartbeats" would be too little evidence. That also happens when only the quorum is
+ * lost, and leaders should then go on serving. So followers must have stopped fetching too. If a majority is still with this
+ * broker, the silent follower may be a dead controller, and the broker first gives a successor the time to take over.
+ *
+ *     open --no heartbeat is confirmed and followers stop, or the broker steps back--> closed --10 s--> read-only
+ *     closed, read-only --it is confirmed and unfenced, or all followers fetch--> open
+ *
+ * `closed` makes clients try other brokers. `read-only` then serves those that can reach no other.
+ *
+ * A busy cluster must not turn its clients away. So time is counted in timer ticks, and a pause of this event loop counts as
+ * one tick. A pause of another data thread does not count at all, though it holds up heartbeats and fetches just like a cut. A
+ * late event loop and slow heartbeats raise the limit, up to two sessions.
+ */
 import type { ClientAccess } from '../../api/index.ts'
 import { type BrokerId, failureLimits } from '../../base/index.ts'
 import { type Coordination, RecentMaximum } from '../../control-plane/index.ts'
@@ -33,16 +54,6 @@ const latenessMemoryMs = 10_000
 const waitFactor = 2
 const waitMemoryMs = 60_000
 
-/**
- * Decides whether this broker is cut off: the cluster has probably replaced it as a leader, and its metadata can't show that.
- *
- *   open --no heartbeat is confirmed and followers stop, or it steps back--> closed --10 s--> read-only
- *   closed, read-only --it is confirmed and unfenced, or all followers fetch--> open
- *
- * Time is counted in timer ticks, so a pause of this event loop counts as one tick. A pause of another data thread doesn't
- * count either: it holds up the heartbeats and the followers' fetches, and so looks like a cut.
- * A late event loop and slow heartbeats raise the limit, up to two sessions, so that a busy cluster keeps its clients.
- */
 export class CutOff {
   readonly #options: CutOffOptions
   readonly #lateness = new RecentMaximum()

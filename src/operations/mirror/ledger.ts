@@ -1,3 +1,19 @@
+/**
+ * Remembers what mirrors have made in the target, so that they remove that and nothing else.
+ *
+ * When the source drops an ACL, a quota, a setting or a group, the target should drop its copy too. "Remove whatever the source
+ * lacks" would be simpler. But the target may serve other teams, and their ACLs are not in the source either. So a mirror notes
+ * each thing that it copies, and removes only what it has noted.
+ *
+ * The notes must outlive the process. Say that a mirror copies an ACL on Monday and is stopped, and the source revokes the ACL
+ * on Tuesday. Wednesday's `mirror promote` must still know that it may remove the copy. So the notes are stored in the target,
+ * as short fingerprints in the setting `mirror.copied` of the mirrored topics. If the target lacks that setting, they last only
+ * as long as this process.
+ *
+ * A topic's owner can write that setting too, and could forge an entry to make a mirror remove what another team owns. Brokers
+ * refuse such entries for ACLs and quotas. A stored entry for a group is only a claim of the topic that holds it, so the caller
+ * must check the topics of `claimantsOf` before it removes anything.
+ */
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/index.ts'
 import { copiedLetters as letters, sourceDeletedEntry } from '../../config/index.ts'
@@ -13,14 +29,6 @@ export interface Scope {
 /** An older client reads a setting as a string of at most 32,767 bytes. */
 const maxEntriesOfTopic = 3000
 
-/**
- * Remembers what mirrors have made in the target, so that they remove that and nothing else. It is stored as fingerprints
- * in the `mirror.copied` setting of the copies, and so reaches the next command.
- *
- * A topic's owner can write that setting too, and could forge an entry to make a mirror remove what another team owns. Brokers
- * refuse such entries for ACLs and quotas. A stored entry for a group is only a claim of the topic that holds it, so the caller
- * must check the topics of `claimantsOf` before it removes anything.
- */
 export class Ledger {
   readonly #target: Cluster
   /** False for a target that lacks the setting. The entries then last as long as this process. */

@@ -1,4 +1,23 @@
-/** Ends a mirror: the copies become ordinary topics. */
+/**
+ * Ends a mirror: the copies become ordinary topics, which applications can write to.
+ *
+ * Opening the copies as soon as the lag is 0 would lose records. Say that the target has caught up at offset 1,000, and a last
+ * producer then writes offset 1,000 in the source. Once the copy is open, that offset goes to another record, and the source's
+ * record can never be copied. A consumer that commits in the source after its group was copied would likewise read records
+ * twice.
+ *
+ * So `promote` works in this order:
+ *
+ * 1. It catches up, and marks the copies as promoting. The target now holds back the applications that arrive early.
+ * 2. It pauses the source's scheduled deliveries, and waits until the source's producers and groups have left.
+ * 3. It copies the remaining records, and then the groups' offsets.
+ * 4. It looks at the source once more. If an end offset, the set of topics or a partition count has changed, or a group has
+ * members again, it starts over.
+ * 5. It opens the copies, and names everything that the source has and the target lacks.
+ *
+ * `copyOnce` takes a copy of a source that keeps running. `forcePromotion` is for a source that is gone, and opens the copies
+ * as they are.
+ */
 
 import { suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'

@@ -1,3 +1,22 @@
+/**
+ * A replica that follows one leader in one leader epoch. It applies the leader's responses, whether they were fetched or
+ * pushed.
+ *
+ * Mostly that means appending records. The dangerous responses are those that ask the replica to give records up: "your log
+ * diverges from mine at offset 900", or "your offset is outside my log". A follower that always obeyed would be simpler. But
+ * then one leader with a wrong log, such as one whose disk was rolled back, would erase acknowledged records from every
+ * replica.
+ *
+ * So a replica that could be elected, as a member of the ISR or of the eligible leader replicas (ELR), protects what it has:
+ *
+ * - Say that its high watermark is 1,000, and the leader wants a cut at 900. The replica keeps its log, and tells the
+ *   controller that it is *ahead*. The controller can then make it the leader.
+ * - Say that it would have to empty its log and copy it again. It first asks to leave the ISR and the ELR, as *incomplete*.
+ *   Otherwise it could be elected while it is empty.
+ *
+ * A cut above the high watermark is the usual end of a change of leaders, and is made at once. A replica outside both sets
+ * obeys too, and `log/removal/` keeps a copy of any committed records that it cuts.
+ */
 import { type LeaderEpoch, messageOf, type Offset, partitionName, type Uuid } from '../../base/index.ts'
 import { StorageError, startsWithin } from '../../log/index.ts'
 import { CorruptBatchError, ErrorCode } from '../../protocol/index.ts'
@@ -37,7 +56,6 @@ interface Followup {
   readonly done?: Promise<void>
 }
 
-/** A replica that follows one leader in one leader epoch. It applies the leader's responses, whether fetched or pushed. */
 export class FollowedReplica {
   readonly topicId: Uuid
   readonly partition: Partition

@@ -1,3 +1,23 @@
+/**
+ * A leader's view of the in-sync replicas (ISR) of one partition, for one leader epoch: how far each follower has come, and
+ * which change of the ISR the leader wants.
+ *
+ * Only the controller can change the ISR, so a change takes a round trip. Meanwhile the leader cannot know which ISR is in
+ * force: the *committed* one of its metadata, or the *wanted* one of its request. At most one request is pending.
+ *
+ * Say that the ISR is {1, 2}, and leader 1 asks to add broker 3. Suppose that the leader went on to commit records with broker
+ * 2 alone until the response came. The controller may have added broker 3 already, and could elect it without those records. So
+ * the high watermark waits for the union of both sets, the *maximal* ISR (KIP-497). A replica counts from the moment at which
+ * it is proposed, and a replica that is to leave counts until the controller has agreed.
+ *
+ * If the controller responds that the request was outdated, the request stays pending. An earlier copy of it may have
+ * succeeded, and only newer metadata can tell.
+ *
+ * A follower may join once it has reached the high watermark and the start of this leader epoch. It must leave when it is
+ * behind, and has not caught up for `replica.lag.time.max.ms`. Under load a healthy follower is never exactly at the log end.
+ * So "caught up" means that it has reached the end that the log had at an earlier fetch, and counts for the time of that fetch.
+ * `slow-followers.ts` removes a follower sooner.
+ */
 import { assert, type BrokerEpoch, type BrokerId, type Offset, type PartitionEpoch } from '../../base/index.ts'
 import type { PartitionImage } from '../../metadata/index.ts'
 import { copyCount } from '../partition-state.ts'
@@ -43,14 +63,7 @@ interface Follower {
   markMs: number
 }
 
-/**
- * The leader's view of one partition's in-sync replicas for one leader epoch: each follower's progress, and the
- * resulting ISR. Pure: the caller passes the time.
- *
- * The metadata has the *committed* ISR, and at most one *wanted* ISR is pending. Either may be in force until the
- * answer comes. So the high watermark counts their union, the *maximal* ISR: a record is committed only when every
- * electable replica has it (KIP-497).
- */
+/** It has no clock and sends nothing: the caller passes the time, and sends `wanted` to the controller. */
 export class InSyncReplicas {
   readonly #localId: BrokerId
   /** First offset of this leader epoch. A follower below it may hold leftover records of another epoch. */

@@ -1,3 +1,21 @@
+/**
+ * Proves, without a write to the partition, that this broker still leads it.
+ *
+ * Coordinators answer many requests from memory. Say that broker 1 coordinates a group, and is cut off from the cluster. Broker
+ * 2 takes over, and stores offset 500. Broker 1 has not heard of that, and would tell a consumer "your offset is 400". The
+ * consumer would then handle 100 records again. Writing a record for each such answer would expose the old leader, because the
+ * write could not commit. But that would cost a sync on every replica, and would stop all reads while the ISR is too small.
+ *
+ * There are two cheaper proofs. Both are asked for after the client's request has arrived, and requests that arrive together
+ * share one round.
+ *
+ * 1. Every replica that could be elected next says that it has not reached the next leader epoch. Then none of them has led.
+ * This needs no controller, and an only replica has nobody to ask.
+ * 2. If a replica is silent for 250 ms or cannot tell, this broker catches up with the quorum's metadata, and looks whether it
+ * still leads. This needs no follower.
+ *
+ * If neither succeeds in time, `prove` returns false. docs/internals/invariants.md has the whole argument and its limits.
+ */
 import {
   type BrokerId,
   Coalesced,
@@ -39,12 +57,6 @@ const patienceMs = 250
 const cutOffTimeoutMs = 500
 const retryMs = 100
 
-/**
- * Proves without a write that this broker still leads a partition. docs/internals/invariants.md has the argument.
- *
- * Either every replica that could be elected says that it has not reached the next leader epoch, or this broker catches up
- * with the quorum and still leads. Both questions are sent after the call.
- */
 export class LeadershipProofs {
   readonly #options: LeadershipProofsOptions
   /** By partition. Only the coordinators' partitions need proofs, so there are few. */

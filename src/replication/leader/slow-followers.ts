@@ -1,3 +1,38 @@
+/**
+ * Decides what a leader does about a follower that lags.
+ *
+ * A write with `acks=all` waits for every member of the ISR. With Kafka's rule alone, one follower with a cut link would hold
+ * every write for `replica.lag.time.max.ms`, 30 s by default. Simply lowering that setting would also expel healthy followers
+ * whenever the leader itself is slow (KAFKA-8733). So this file compares the replicas with each other.
+ *
+ * Say that leader 1 and follower 2 have stored a record, and follower 3 has not. If follower 3 still lacks the record after
+ * `maxDelayMs`, it leaves the ISR, and the write is acknowledged. That is done only while enough replicas remain:
+ * `min.insync.replicas`, and a majority with the leader included. Half of the replicas, such as one of two, will do after three
+ * times the delay. If instead the leader stays behind all its followers, it gives the partition up.
+ *
+ * Under light load even a slow follower soon reaches the high watermark again, and would stall the next write. So it returns
+ * only after a probation: it must keep up for 5 s, and for twice as long after each repeat.
+ *
+ * The opposite problem comes when producers saturate the disks. A follower that is behind must write all that they write, and
+ * its backlog too, so it may never catch up. The leader then helps it by delaying the responses to all producers of this
+ * thread, whatever disk they use. A follower that cannot keep up even so gets no more help for a while.
+ *
+ *   state       producers                     ends when the follower                                       next state
+ *   awaited     wait for it in its ISRs       lacks a record that enough replicas had for `maxDelayMs`     behind
+ *                                             leaves an ISR for another reason, such as a restart          behind
+ *   behind      run freely                    doesn't gain on producers that saturate the disk             helped
+ *                                             has caught up, and its probation is over                     awaited
+ *   helped      are slowed, so that it gains  has caught up, or gains without help                         behind
+ *                                             would fall behind again beside free producers                too-slow
+ *   too-slow    run freely                    has had its rest                                             behind
+ *
+ * A follower is `awaited` in each partition by itself, and `InSyncReplicas` holds that state. The other states are kept by
+ * broker.
+ *
+ * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event loop counts
+ * as one tick. A busy disk is not a faulty one, so the delays are longer while the leader's disk is saturated. A disk that
+ * stalls is still reported by its own node, as early as always.
+ */
 import type { BrokerId, Offset } from '../../base/index.ts'
 import { Chase, type DiskUser, type LogDisk, wantedGain } from '../../log/index.ts'
 import { ByteLimiter, type Time, type Timer, within } from '../../platform/index.ts'
@@ -85,33 +120,6 @@ const leastFollowerPart = 0.6
 const expiryMs = 2500
 const maxResponseDelayMs = 2000
 
-/**
- * Decides what a leader does about a follower that lags. The states of a follower:
- *
- *   state       producers                     ends when the follower                                       next state
- *   awaited     wait for it in its ISRs       lacks a record that enough replicas had for `maxDelayMs`     behind
- *                                             leaves an ISR for another reason, such as a restart          behind
- *   behind      run freely                    doesn't gain on producers that fill the disk                 helped
- *                                             has caught up, and its probation is over                     awaited
- *   helped      are slowed, so that it gains  has caught up, or gains without help                         behind
- *                                             would fall behind again beside free producers                too-slow
- *   too-slow    run freely                    has had its rest                                             behind
- *
- * A follower is `awaited` by partition, and `InSyncReplicas` holds that state. The other states are kept by broker.
- * Enough replicas are a majority and min.insync.replicas, the leader included.
- *
- * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event
- * loop counts as one tick. A record counts once the leader has stored it, so a slow leader expels nobody (KAFKA-8733).
- * A leader that stays behind all its followers gives the partition up instead.
- *
- * Producers that fill the leader's disk fill the followers' disks too. A busy disk is not a sick one, so both delays are
- * longer then. A disk that stalls is still reported by its own node, as early as always.
- *
- * Under light load a slow follower soon reaches the high watermark again. So it returns only after a probation.
- *
- * A follower with the leader's kind of disk must write all that producers write and its backlog too. On full disks it
- * catches up only with help, which delays the responses to all producers of this thread, whatever disk they use.
- */
 export class SlowFollowers {
   readonly #time: Time
   readonly #options: SlowFollowersOptions

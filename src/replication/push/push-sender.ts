@@ -1,3 +1,19 @@
+/**
+ * Pushes records to one follower over one connection, with the private API Replicate.
+ *
+ * In Kafka a follower fetches in rounds: it asks for all its partitions, stores the response, and asks again. A new record must
+ * wait for the round before it, and each round passes over every partition, even the idle ones. Here the follower subscribes to
+ * each partition once, and keeps a few requests waiting at the leader. Its requests report only what has changed.
+ *
+ * Say that a follower has 10,000 subscriptions, and a producer appends to one partition. That subscription is put on a list. At
+ * the end of the event loop's turn, only the lists are visited, the new batch is read, and the oldest waiting request is
+ * answered with it. The next batch can leave before the follower has stored the first. A new high watermark alone causes no
+ * response: it rides on the next one, unless consumers read from followers.
+ *
+ * A slow follower must not fill the leader's memory. So the sender queues nothing but finished reads, up to the follower's
+ * `maxBytes`: the log itself is the queue. Partitions in which the follower is in the ISR come first, because producers wait
+ * for them. The others may use three quarters of those bytes, and only they wait for a replication quota.
+ */
 import { type BrokerEpoch, type BrokerId, type LeaderEpoch, MarkedQueue } from '../../base/index.ts'
 import type { OffsetOutOfRange, ReadResult } from '../../log/index.ts'
 import type { Timer } from '../../platform/index.ts'
@@ -38,12 +54,6 @@ const maxRestMs = 500
 const noChunks: readonly Buffer[] = []
 const emptyResponse: PushResponse = { partitions: [], release() {} }
 
-/**
- * Pushes records to one follower over one connection. It queues nothing but finished reads: the log is the queue.
- *
- * A subscription with news is on a list, and only the lists are visited. The oldest waiting request is answered at the end of
- * a turn in which there are records, an error or a new log start. A high watermark rides on the next response.
- */
 export class PushSender implements PushStream, Subscriber {
   follower: Subscriber['follower'] = { replica: -1 as BrokerId, brokerEpoch: -1 }
   lastRequestMs = 0

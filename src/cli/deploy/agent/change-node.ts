@@ -1,4 +1,20 @@
-/** Changes the node on this host, and takes the change back if it does harm. decisions.ts says when. */
+/**
+ * Changes the node on this host, and takes the change back if it does harm. This file has the steps and their waits.
+ * `decisions.ts` has the rules.
+ *
+ * 1. Write the new files as drafts. If that fails, as on a full disk, the node has not been stopped.
+ * 2. If the node serves, probe it with a write and a read, and wait until the cluster can spare it.
+ * 3. Put the drafts in place, restart the node, and wait until it is ready.
+ * 4. Probe it again, and wait until its replicas are back in sync.
+ * 5. Keep the change, or restore the earlier version and settings and restart once more.
+ *
+ * "Ready and in sync" alone would be a simpler test, but a restarted node only follows. Say that a wrong setting keeps it from
+ * taking writes. It would pass, the deploy would go on to the other nodes, and the cluster would stop. So the probe makes this
+ * very node lead a partition.
+ *
+ * The probe is compared with the one before the change. If that one failed at the same step, the change is not to blame, and
+ * stays. A node that was down has no earlier probe, so it is compared with another node of the cluster.
+ */
 import { messageOf } from '../../../base/index.ts'
 import type { HealthAnswer } from '../../connection/health-request.ts'
 import { DeployError, type Results } from '../host-calls.ts'
