@@ -1,5 +1,6 @@
 import { keepHiddenClass, type TopicPartition } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
+import { BatchView, batchHeaderBytes } from '../../protocol/index.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { AppendOutcome, AppendRequest, AppendSettings, ReplicaRefused } from '../service.ts'
 import { type FirstBatches, knowsProducer, overtakingRefusal } from './first-batches.ts'
@@ -16,6 +17,12 @@ const passingRefusals: ReadonlySet<string> = new Set<Extract<AppendOutcome, { ok
   'storage-error',
   'topic-promoting',
 ])
+
+/** True if the producer sends the refused records again. Java's producer divides a batch that is too large, and keeps its sequences. */
+function comesAgain(reason: string, records: Buffer): boolean {
+  if (reason !== 'message-too-large') return passingRefusals.has(reason)
+  return records.length >= batchHeaderBytes && new BatchView(records).recordCount > 1
+}
 
 /**
  * The appends of one request, from the first batch to the response. They share one promise and one timer, because a
@@ -142,7 +149,7 @@ export class PendingAppends implements OffsetWaiter {
     partition?: Partition,
   ): AppendOutcome {
     const { client } = this.#settings
-    if (!outcome.ok && passingRefusals.has(outcome.reason) && target !== undefined && client !== undefined)
+    if (!outcome.ok && target !== undefined && client !== undefined && comesAgain(outcome.reason, records))
       this.#firstBatches?.onRefused({ ...target, records, client, log: partition?.log })
     return outcome
   }

@@ -22,6 +22,20 @@ test.each([
     }),
 )
 
+test('a second batch does not overtake a first one that is too large, and that its producer will divide', () =>
+  onStage({ brokerIds: [1] }, async (s) => {
+    const [producer, resigned] = [await s.newProducer(), await s.newProducer()]
+    await s.create('t', [1], { 'max.message.bytes': '200' })
+    const [a, b] = ['a'.repeat(80), 'b'.repeat(80)]
+    const send = (words: string, baseSequence: number) => s.produce('t', words, { producer, baseSequence })
+    expect([await send(`${a} ${b}`, 0), await send('c', 2)]).toEqual(['MESSAGE_TOO_LARGE', 'NOT_ENOUGH_REPLICAS'])
+    expect([await send(a, 0), await send(b, 1), await send('c', 2)]).toEqual(['NONE', 'NONE', 'NONE'])
+    // A single record cannot be divided, so nothing waits for it.
+    expect(await s.produce('t', 'd'.repeat(300), { producer: resigned })).toBe('MESSAGE_TOO_LARGE')
+    await s.write('t', 'e', { producer: resigned, baseSequence: 1 })
+    expect(await s.stored(1, 't')).toBe(`${a} ${b} c e`)
+  }))
+
 test.each([1, 3])('with %i threads, no batch waits for a refused one that another leader has taken', (threadCount) =>
   onStage({ voterIds: [4], threadCount }, async (s) => {
     const [at, producer] = [await s.connect(1), await s.newProducer()]
