@@ -20,7 +20,7 @@
  *
  * A batch that is too large is halved. A batch with a bad record is divided, so that only that record fails.
  */
-import { partitionName, type TopicPartition } from '../../base/index.ts'
+import { assert, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Clock } from '../../platform/index.ts'
 import { ErrorCode, type RecordParts } from '../../protocol/index.ts'
 import { RequestRefusedError } from '../errors.ts'
@@ -221,6 +221,11 @@ export class PartitionQueue implements TopicPartition {
       batch.numbers = { producerId: identity.producerId, producerEpoch: this.#epoch, baseSequence: this.#nextSequence }
       this.#nextSequence = sequenceAfter(batch)
     }
+    assert(
+      batch.numbers !== undefined || !batch.mayBeStored,
+      'a batch that may be stored is sent only with its numbers',
+    )
+    assert(this.#inFlightCount < maxWindow, 'no more batches are in flight than a broker remembers')
     batch.isInFlight = true
     batch.isFirstInLine = index === 0
     this.#inFlightCount++
@@ -327,6 +332,7 @@ export class PartitionQueue implements TopicPartition {
   }
 
   #restartSequence(identity: ProducerIdentity): void {
+    assert(this.#inFlightCount === 0, 'sequences start again only while no batch is in flight')
     this.#epoch =
       identity === this.#identity
         ? this.#epoch + 1
@@ -349,6 +355,7 @@ export class PartitionQueue implements TopicPartition {
   }
 
   #land(batch: PendingBatch): void {
+    assert(batch.isInFlight, 'only a batch in flight gets a response')
     batch.isInFlight = false
     this.#inFlightCount--
   }

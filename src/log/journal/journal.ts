@@ -17,7 +17,7 @@
  * These invariants hold, and are asserted:
  *
  * - One commit runs at a time. So does one of: the opening, a checkpoint, the removal of the files.
- * - Commits never go to the file that is being checkpointed, and no commit runs while that file is closed for reuse.
+ * - No commit goes to the file that is being checkpointed, because that file is about to be reused.
  * - A log is told of a durable entry only after a sync has covered that entry.
  *
  * An error in any of these steps takes the directory offline, and leaves the files for a replay. So does a log that a bug has
@@ -226,7 +226,7 @@ export class Journal {
         this.#committing = this.#writeDurably(file, bytes, commit, fences).catch(this.#onError)
       } else {
         file.append(bytes)
-        notify(commit)
+        notify(commit, false)
       }
       if (this.#isCheckpointDue) this.#maintain(() => this.#checkpoint())
       else if (this.#timer === undefined) this.#checkLater()
@@ -257,6 +257,7 @@ export class Journal {
   }
 
   async #writeDurably(file: JournalFile, bytes: Buffer, commit: OpenCommit, fences: readonly Fence[]): Promise<void> {
+    assert(this.#committing === undefined, 'one commit runs at a time')
     const { platform, probe, scheduler } = this.#environment
     const startedMs = platform.clock.monotonic()
     const sync = scheduler.watch?.begin()
@@ -281,7 +282,7 @@ export class Journal {
     // The disk works on the next commit while the responses of this one are sent.
     if (this.#waiting.length > 0 || this.#fences.length > 0) this.#commit()
     for (const { done } of fences) done.resolve()
-    notify(commit)
+    notify(commit, true)
   }
 
   /** Resolves when no commit runs and no fence waits. Only while the journal takes no entries. */
@@ -377,7 +378,9 @@ export class Journal {
     this.#members = new Set()
     if (this.#timer === undefined) this.#checkLater()
     await this.#committing
+    const { position } = sealed
     await this.#checkpointLogs(this.#sealedMembers)
+    assert(sealed.position === position, 'a file takes no commits during its checkpoint')
     await sealed.close()
     const reused = await JournalFile.open(this.#environment.platform, this.#directory, this.#nextNumber(), sealed)
     this.#files = [next, reused]
@@ -448,6 +451,9 @@ export class Journal {
   }
 }
 
-function notify({ members, endOffsets, areDurable }: OpenCommit): void {
-  for (let i = 0; i < members.length; i++) members[i]!.onCommitted(endOffsets[i]!, areDurable[i]!)
+function notify({ members, endOffsets, areDurable }: OpenCommit, isSynced: boolean): void {
+  for (let i = 0; i < members.length; i++) {
+    assert(isSynced || !areDurable[i], 'a log is told of a durable entry only after a sync')
+    members[i]!.onCommitted(endOffsets[i]!, areDurable[i]!)
+  }
 }

@@ -148,6 +148,9 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     const { active } = this.#store
     const position = active.sizeBytes - sizeBytes
     assert(position >= 0, 'a journal entry lies within its segment')
+    assert(!this.#isFenced, 'a log has no entry while its files are changed')
+    const continuesSync = active === this.#durableSegment && position === this.#durablePosition
+    assert(continuesSync || !needsSync, 'a durable entry begins where the durable bytes end')
     active.log.copyEnd(
       builder.buffer,
       builder.add(this.key, active.baseOffset, position, sizeBytes),
