@@ -1,3 +1,22 @@
+/**
+ * A client's knowledge of brokers, leaders and coordinators. Every question that any broker could answer goes through it.
+ *
+ * The simple way is to keep asking the one broker that answers. But a broker that is cut off from its cluster answers too, with
+ * old metadata. Say that broker 1 is cut off, and broker 2 now leads a partition. Broker 1 still names itself as the leader,
+ * and has no new records. A consumer that believed it would get no error at all: it would read nothing, and report a lag of 0.
+ *
+ * So no single broker is trusted for long:
+ *
+ * - The view remembers which broker has named each leader and coordinator. If a call to that leader or coordinator fails, the
+ *   next question goes to another broker.
+ * - At most every 10 s, or every second after failures, a second broker is asked in the background. If it lists other brokers
+ *   than the first, all are compared, and the one with the newest metadata is asked from then on.
+ * - An answer with an older leader epoch than the cache does not simply replace the cache. It is not simply ignored either,
+ *   because a cluster may really have been restored. All brokers are compared, and it counts only if they confirm it.
+ *
+ * Commands that must not act on old metadata, such as a backup, call `confirm` first. A cluster of one broker has nobody to
+ * compare with, and is believed.
+ */
 import { addressText, partitionName, RookeryError, type TopicPartition } from '../base/index.ts'
 import type { Clock, Time } from '../platform/index.ts'
 import { apis, ErrorCode, errorName, type MetadataResponse } from '../protocol/index.ts'
@@ -48,7 +67,6 @@ const crossCheckMs = { routine: 10_000, failure: 1000 }
 /** Transactional ids may be made up for each use. */
 const maxCoordinatorSources = 1000
 
-/** A client's knowledge of brokers, leaders and coordinators. Every question for any broker goes through it. */
 export class ClusterView {
   /** By node id, as the last metadata told. */
   readonly brokers = new Map<number, Address>()

@@ -1,3 +1,22 @@
+/**
+ * Retention for a tiered partition, on its leader. A *slice* is an object in the store that holds a range of the partition's
+ * records.
+ *
+ * There are two steps. `applyRetention` raises the log start offset, by the age and size of the slices and the local segments
+ * together. It deletes no object, so it also works while the store is down. `deleteExpired` then deletes the objects below the
+ * log start.
+ *
+ * Deleting them at once would be simpler, but all replicas share them. Say that the leader raises its log start to 5,000, while
+ * a follower that could be elected still has 0. If that follower took over, it would offer records whose slices are gone. So
+ * objects are deleted only below the lowest log start of all replicas that may lead.
+ *
+ * A replica that was away for long may still come to lead, and find slices missing. It must not conclude that they have
+ * expired: the store may be the wrong one, or the objects may come back. So before a deletion, the leader writes a `.start`
+ * object that says "everything below this offset was deleted on purpose". Only a hole below such an object moves the log start.
+ *
+ * A check reads the disk and the store, which takes time. So its result is dropped if the topic's retention has changed
+ * meanwhile, or has been paused.
+ */
 import { forEachBounded, type Offset } from '../base/index.ts'
 import { RemoteStorageError } from '../log/index.ts'
 import { trustedNow } from '../platform/index.ts'
@@ -13,7 +32,6 @@ const maxConcurrentDeletions = 4
 /** Locked objects must not keep the others, and a store that is down must not get a call for each. */
 const maxFailuresInARow = 8
 
-/** A leader's retention over its slices and its disk together, and the deletion of the objects below the log start. */
 export class Expiry {
   readonly #environment: TieredEnvironment
   readonly #replica: TieredReplica

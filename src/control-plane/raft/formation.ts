@@ -1,3 +1,23 @@
+/**
+ * Decides what a node does that starts without a metadata log: form a new cluster with others, or join one that exists.
+ *
+ * "A majority of empty nodes forms a cluster" would be the simple rule. But say that nodes 1 and 2 of a running cluster come up
+ * without their volumes, while node 3 has all the metadata. Nodes 1 and 2 would elect a leader that knows no topic. So a
+ * cluster is formed only when *all* of its first voters have answered, and each is empty.
+ *
+ * The first voters are those of `controller.quorum.voters`. Without that setting, they are the controllers that answer at the
+ * addresses of `controller.quorum.bootstrap.servers`. The one with the lowest id fixes the voters and their directory ids, once
+ * it has found all of them empty and with the same settings. The others adopt its result. If the only address is the node's
+ * own, it forms a quorum of one. A node need not be able to reach its own address, as behind NAT.
+ *
+ * If any of those nodes belongs to a cluster already, the new node joins that cluster. It joins as a voter only if the cluster
+ * lists it with its present directory, which shows that it has never voted. Any other node, such as one with a wiped disk, is
+ * an observer until it is added.
+ *
+ * Empty voters are still no proof of a new cluster, because a broker without a vote may have the last copy of the metadata. So
+ * they first wait about a second for a call from a member of an existing cluster. A node that gets such a call never forms a
+ * cluster, and neither does a node that has partitions. Such a node does not count as empty for its peers either.
+ */
 import { addressText, suggested, type Uuid, unlessAborted } from '../../base/index.ts'
 import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
 import type { NodeId, Voter } from '../../raft/index.ts'
@@ -79,23 +99,8 @@ const roundsBeforeRefusal = 5
 const roundsForCalls = 10
 
 /**
- * The start of a node with a quorum that has no metadata log. Voters are formatted only when it is certain that
- * none of them has a log already: a majority of empty disks would otherwise elect a leader that forgets what the
- * cluster knows.
- *
- * The first voters are those of `controller.quorum.voters`, or, where that isn't set, the controllers that answer at
- * the places of `controller.quorum.bootstrap.servers`. The one with the lowest id fixes the voters and their directory
- * ids, once it has found all of them empty and with the same settings. The others adopt its result. A node that an
- * existing cluster lists as a voter with its current directory joins as one, since it has never voted. Any other node
- * (wiped, late, or not a controller) is an observer until it is added.
- *
- * A node with partitions never forms a cluster, and does not count as empty for its peers. Nor does a node that a member
- * of an existing cluster has called: the voters have lost their disks, and that member may have the last metadata.
- *
- * If the only address is this node's own, it forms a quorum of one. A node need not reach its own address: see `inferOwnPlace`.
- *
- * Throws `CoordinationError`: other nodes have other voters in their settings, are of several clusters or of another
- * than this node, another process answers where this node should or has its id, or the node stops.
+ * Throws `CoordinationError` if the node stops, if other nodes have other voters in their settings or belong to another
+ * cluster, or if another process has this node's id or address.
  */
 export async function formQuorum(options: FormationOptions): Promise<Formation> {
   const { places, nodeId, timers, logger, signal } = options

@@ -1,3 +1,18 @@
+/**
+ * Compacts one log: of the records with the same key, only the last stays.
+ *
+ * A map of every key of the log might not fit in memory. So there are two passes. The first reads only the *dirty* part, which
+ * no compaction has seen, and notes the last offset of each key until the map is full. The second rewrites every segment up to
+ * that point through `BatchFilter`, and merges small neighbours. The rest of the dirty part waits for the next run.
+ *
+ * Segments are replaced in order, from the oldest on. After any error, the replaced ones are valid and the others are
+ * unchanged. Skipping a segment that cannot be read, and going on, would keep the log smaller, but would bring deleted data
+ * back. Say that the skipped segment has `user-7 = Alice`, and a later one has the tombstone of `user-7`. The tombstone is
+ * removed in time, and Alice is the current value again. So a damaged segment ends the compaction.
+ *
+ * Only a record that consumers can see may replace an older one. So the first pass leaves out aborted transactions, and batches
+ * that cannot be decoded.
+ */
 import type { Offset } from '../../base/index.ts'
 import { trustedNow } from '../../platform/index.ts'
 import { type BatchView, maxUnpackedBytes, openRecordBytesOff, RecordCursor } from '../../protocol/index.ts'
@@ -74,14 +89,7 @@ export interface CompactionResult {
   readonly unreadable: UnreadableBatches
 }
 
-/**
- * Cleans one log in two passes. The first finds the last offset of each key in the dirty part, until memory is full.
- * The second rewrites every segment up to there through `BatchFilter`, and merges small neighbours.
- *
- * Throws the signal's reason if the log aborts it, `DamagedSegmentError` for a damaged batch, and `OversizedSegmentError`.
- * After any error the replaced segments are valid and the others are unchanged. A segment is never skipped: its old records
- * would be current again once a later segment has lost their tombstones.
- */
+/** Throws the signal's reason if the log aborts it, `DamagedSegmentError` for a damaged batch, and `OversizedSegmentError`. */
 export async function compact(compaction: Compaction): Promise<CompactionResult> {
   const { environment, log, plan } = compaction
   const readBefore = environment.probe.cleanerReadBytes.value

@@ -1,7 +1,17 @@
 /**
- * Finds the bytes that mend a damaged range of a segment. All replicas store a batch with the same bytes, so the copy of
- * another replica fits exactly between the sound batches around the damage. If it doesn't fit, the other log differs, as
- * after a compaction, and there is no patch.
+ * Finds the bytes that can replace a damaged range of a segment, in another replica or in the object store.
+ *
+ * The simple repair cuts the log at the damage, and copies everything after it again. For one bad sector near the start, that
+ * is the whole log, and the replica must leave the ISR meanwhile. But all replicas store a batch with the same bytes, so
+ * another replica's copy fits exactly between the sound batches around the damage.
+ *
+ * Say that the last sound batch ends at byte 4,000 and offset 100. The source is asked for its batches from offset 100 on. They
+ * are collected until they end at a byte where a sound batch of this log begins, and at the offset with which that batch
+ * begins. Each must have a right checksum, and the leader epoch that this log has for its offsets, because the same epoch at
+ * the same offset means the same record.
+ *
+ * If the batches don't fit, the other log differs, as after a compaction, and the next source is tried. There is no patch if
+ * none fits, or for a range above 16 MiB. This file only finds the patch. `directory/damage.ts` writes it.
  */
 
 import { join } from 'node:path'
