@@ -43,8 +43,9 @@ export function settingsIdOf(directory: string): string | undefined {
 }
 
 /**
- * True if the checkout is an ancestor of the deployed commit, or is on a branch that has only the settings from before that
- * commit. A branch that has changed cluster.properties itself does not count, since a rebase or a squash looks like that.
+ * True if the checkout lacks the settings of the deployed commit, because it is an ancestor of that commit, or is on a branch
+ * that has only earlier settings. A branch that has changed cluster.properties itself does not count, since a rebase or a
+ * squash looks like that.
  */
 export function isCheckoutBefore(directory: string, note: Pick<DeployNote, 'revision' | 'settingsId'>): boolean {
   if (!isInRepository(realpathSync(directory))) return false
@@ -53,7 +54,9 @@ export function isCheckoutBefore(directory: string, note: Pick<DeployNote, 'revi
   const isBefore = (deployed: string): boolean => {
     const base = git('merge-base', 'HEAD', deployed)
     if (base === deployed) return false
-    if (base === git('rev-parse', 'HEAD')) return true
+    // The repository may hold an application too, whose commits say nothing about this folder.
+    if (base === git('rev-parse', 'HEAD'))
+      return git('diff', '--name-only', base, deployed, '--', '*.properties', '*.pem') !== ''
     return settingsAt('HEAD') === settingsAt(base) && settingsAt(deployed) !== settingsAt(base)
   }
   const deployedCommits = (): string[] => {

@@ -100,6 +100,22 @@ test.each(['before', 'after'])(
   },
 )
 
+test("an earlier commit is no older copy if only the application's files have changed since", async () => {
+  await using folder = await temporaryFolder()
+  const directory = join(folder.path, 'prod')
+  await rookeryInProcess('init', 'a', '--dir', directory)
+  const git = gitIn(directory)
+  await git('init', '--initial-branch=main')
+  for (const name of ['cluster.properties', 'app.js']) {
+    await appendFile(join(directory, name), '\n')
+    await git('add', '--force', name)
+    await git('commit', '-m', name)
+  }
+  const note = await deploy(directory)
+  await git('checkout', 'HEAD~1')
+  expect(hasMissed(readHistory(directory), note)).toBe(false)
+})
+
 test('a folder that a group shares stays open to that group after a deploy and a renewal', async () => {
   await using folder = await temporaryFolder()
   const directory = join(folder.path, 'prod')
