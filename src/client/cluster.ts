@@ -188,13 +188,15 @@ export class Cluster {
    * a request until the timeout. Where possible this is the broker of `any`, so that the client reads its own change.
    */
   async forChange(): Promise<BrokerCalls> {
+    const newest = () => this.#view.learnNewest([]).then(() => this.any())
     // A command does not repeat a change, so it looks for a broker with the newest metadata before it sends one.
-    if (!this.isPatient) return await this.#view.learnNewest([]).then(() => this.any())
+    if (!this.isPatient) return await newest()
     await this.refresh([])
     const asked = addressText((await this.any()).address)
     const [nodeId] = [...this.#view.brokers].find(([, address]) => addressText(address) === asked) ?? []
     if (nodeId !== undefined) return await this.watched(nodeId)
-    return await (this.#view.isSoleBroker ? this.any() : this.controller())
+    // Behind a name that no broker advertises, such as a Kubernetes service, the other brokers cannot tell whether it is cut off.
+    return await (this.#view.isSoleBroker ? this.any() : newest())
   }
 
   /** Every broker's address, by node id, as the last metadata told. */
