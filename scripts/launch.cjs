@@ -22,8 +22,11 @@ if (ownNode === undefined || realpathSync(ownNode) === realpathSync(process.exec
   require('node:module').runMain()
 } else {
   const child = spawn(ownNode, [file, ...args], { stdio: 'inherit' })
-  // A terminal sends these two to the program as well, and a second Ctrl-C would end the program's orderly stop.
-  for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {})
-  process.on('SIGTERM', () => child.kill('SIGTERM'))
-  child.on('exit', (code) => process.exit(code === null ? 1 : code))
+  // A terminal sends SIGINT and SIGHUP to the program as well, and a second Ctrl-C would end the program's orderly stop.
+  const isAtTerminal = [0, 1, 2].some(require('node:tty').isatty)
+  for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM'])
+    process.on(signal, () => (signal === 'SIGTERM' || !isAtTerminal) && child.kill(signal))
+  child.on('exit', (code, signal) =>
+    process.exit(code === null ? 128 + require('node:os').constants.signals[signal] : code),
+  )
 }
