@@ -139,12 +139,12 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     await cluster.untilInSync(['orders'])
   })
 
-  test('a cluster of 01d13cab is upgraded node by node under load, and then replicates by push', {
+  test('a cluster of 0.3 is upgraded node by node under load, and then replicates by push', {
     tags: 'long',
     timeout: 300_000,
   }, async () => {
     await using cluster = await ClusterProcesses.start({
-      checkout: await releasedCheckout('01d13cab'),
+      checkout: await releasedCheckout('0.3'),
       config: {
         ...modeAt('/upgrade'),
         'min.insync.replicas': 2,
@@ -178,7 +178,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
   })
 
   test(
-    'a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load',
+    'a cluster of 0.4 with a tiered topic is upgraded node by node under load',
     { tags: 'long', timeout: 300_000 },
     () => expectTieredUpgrade(modeAt('/tiered-upgrade')),
   )

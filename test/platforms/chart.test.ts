@@ -3,6 +3,7 @@
  * that no test uses a developer's own by accident. Its nodes need the images `rookery` and `rookery:73794730`.
  * `helm` and `kubectl` come from the PATH.
  */
+import { releaseCommits } from '../support/processes/released.ts'
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
@@ -117,7 +118,7 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
 
     const [install, helmTest] = readmeExample('helm', '').split('\n') as [string, string]
     await using released = await temporaryFolder()
-    const archive = execFileSync('git', ['archive', '73794730', 'docker/chart'], { cwd: checkout })
+    const archive = execFileSync('git', ['archive', releaseCommits['0.5'], 'docker/chart'], { cwd: checkout })
     execFileSync('tar', ['-x', '-C', released.path], { input: archive })
     const releasedChart = join(released.path, 'docker/chart')
     const installReleased = install

@@ -1,3 +1,4 @@
+import { releaseCommits } from '../support/processes/released.ts'
 import { afterAll, beforeAll, test } from 'vitest'
 import { root } from '../support/manual/readme.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
@@ -15,12 +16,12 @@ describeWithPeer('hosts', 'machines that an earlier release or rookery install h
   afterAll(() => stack.disposeAsync())
 
   test('takes over a cluster of release 0.9, upgrades it, and goes back', { timeout }, async () => {
-    const earlier = await buildArchive(root, '--commit', 'fb1dee3a', '--out', `${out}/earlier`)
+    const earlier = await buildArchive(root, '--commit', releaseCommits['0.9'], '--out', `${out}/earlier`)
     await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'takeover')
   })
 
   test('deploys the folder and the hosts of release 0.10, which can deploy over it', { timeout }, async () => {
-    const earlier = await buildArchive(root, '--commit', 'c19591f3', '--out', `${out}/previous`)
+    const earlier = await buildArchive(root, '--commit', releaseCommits['0.10'], '--out', `${out}/previous`)
     await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'previousRelease')
   })
 

@@ -59,7 +59,7 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of d178a4e9 is upgraded and one node is taken back, under transactions, groups and jobs',
+  'a cluster of 0.11 is upgraded and one node is taken back, under transactions, groups and jobs',
   {
     timeout: 600_000,
   },
@@ -67,7 +67,7 @@ test(
 )
 
 test(
-  'a cluster of d178a4e9 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  'a cluster of 0.11 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
   {
     tags: 'long',
     timeout: 600_000,
@@ -82,7 +82,7 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
   }
-  await using cluster = await startReleased('d178a4e9', config)
+  await using cluster = await startReleased('0.11', config)
   const { workload } = await putUnderLoad(cluster)
   const topics = ['payments', 'jobs'].map((name) => ({
     name,
@@ -125,11 +125,11 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
   expect(globSync('*/*-stray', { cwd: cluster.folder })).toEqual([])
 }
 
-test('a node that goes back to c19591f3 ignores a newer key in its settings file', { tags: 'long' }, async () => {
+test('a node that goes back to 0.10 ignores a newer key in its settings file', { tags: 'long' }, async () => {
   await using folder = await temporaryFolder()
   const settingsFile = join(folder.path, 'node.properties')
   await writeFile(settingsFile, 'node.generation=1\n')
-  await using cluster = await startReleased('c19591f3', {}, ['--config', settingsFile])
+  await using cluster = await startReleased('0.10', {}, ['--config', settingsFile])
   const isIgnored = () =>
     cluster
       .node(1)
@@ -141,8 +141,8 @@ test('a node that goes back to c19591f3 ignores a newer key in its settings file
   expect(isIgnored()).toBe(true)
 })
 
-test('records that d178a4e9 deletes between two runs of this version stay deleted', { timeout: 300_000 }, async () => {
-  await using cluster = await startReleased('d178a4e9')
+test('records that 0.11 deletes between two runs of this version stay deleted', { timeout: 300_000 }, async () => {
+  await using cluster = await startReleased('0.11')
   const records = Array.from({ length: 10 }, () => ({ key: null, value: Buffer.from('tea'), timestamp: Date.now() }))
   const leaderId = async () => (await cluster.partitions(1, topic))[0]!.leader
   const createAndTrim = async () => {
@@ -180,7 +180,7 @@ test('records that d178a4e9 deletes between two runs of this version stay delete
   expect([storedStarts(), globSync('*/cut-records', { cwd: cluster.folder })]).toEqual([['7', '7', '7'], []])
 })
 
-for (const release of ['c19591f3', 'fb1dee3a', '207053eb', '9f8846fd', '38307d28'] as const) {
+for (const release of ['0.10', '0.9', '0.8', '0.7', '0.6'] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {
     tags: 'long',
     timeout: 300_000,
@@ -197,11 +197,11 @@ for (const release of ['c19591f3', 'fb1dee3a', '207053eb', '9f8846fd', '38307d28
   })
 }
 
-test('a cluster of 73794730 is upgraded node by node under load, and frees the disk of deleted topics throughout', {
+test('a cluster of 0.5 is upgraded node by node under load, and frees the disk of deleted topics throughout', {
   timeout: 300_000,
   tags: 'long',
 }, async () => {
-  await using cluster = await startReleased('73794730')
+  await using cluster = await startReleased('0.5')
   const { workload, upgrade } = await putUnderLoad(cluster)
   const names = ['old-1', 'old-2', 'old-3']
   const topics = names.map((name) => ({ name, numPartitions: 1, replicationFactor: 3, assignments: [], configs: [] }))
@@ -235,11 +235,11 @@ test('a cluster of 73794730 is upgraded node by node under load, and frees the d
   expect(directories('*-stray')).toEqual([])
 })
 
-test('a cluster of 01d13cab is upgraded node by node under load, and gets over a hung old node on the way', {
+test('a cluster of 0.3 is upgraded node by node under load, and gets over a hung old node on the way', {
   timeout: 300_000,
   tags: 'long',
 }, async () => {
-  await using cluster = await startReleased('01d13cab')
+  await using cluster = await startReleased('0.3')
   const { workload, upgrade } = await putUnderLoad(cluster)
   const raiseMetadataVersion = async () => {
     const request = { timeoutMs: 10_000, featureUpdates: [{ feature: 'metadata.version', maxVersionLevel: 5 }] }
@@ -268,7 +268,7 @@ test('a cluster of 01d13cab is upgraded node by node under load, and gets over a
 })
 
 test(
-  'a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load',
+  'a cluster of 0.4 with a tiered topic is upgraded node by node under load',
   { timeout: 300_000, tags: 'long' },
   () => expectTieredUpgrade({}),
 )

@@ -10,7 +10,7 @@ test('an old-release follower that missed a tombstone copies the whole log again
   tags: 'long',
 }, async () => {
   const config = { 'log.cleaner.backoff.ms': 100, 'auto.leader.rebalance.enable': 'false' }
-  await using cluster = await ClusterProcesses.start({ checkout: await releasedCheckout('240ef3c'), config })
+  await using cluster = await ClusterProcesses.start({ checkout: await releasedCheckout('0.2'), config })
   await cluster.upgrade(1)
   const { topic } = table
   const configs = Object.entries(table.configs).map(([name, value]) => ({ name, value }))

@@ -46,7 +46,7 @@ describe('a log directory whose write-ahead journal still holds records', () => 
   test('is refused by release 0.2.0, and is back at format version 1 after a clean stop', async () => {
     await using fixture = await crashedFixture()
     const before = await fixture.journalFiles()
-    await using released = new BrokerProcess({ ...fixture.options, checkout: await releasedCheckout('240ef3c') })
+    await using released = new BrokerProcess({ ...fixture.options, checkout: await releasedCheckout('0.2') })
     const { exitCode, output } = await released.program.ended()
     expect(exitCode).toBe(1)
     expect(output).toMatch(/meta\.properties was made by a newer version of Rookery/)

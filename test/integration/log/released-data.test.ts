@@ -68,7 +68,7 @@ test('release 0.5.0 serves a data directory with a history, and leaves its set-a
   tags: 'long',
 }, async () => {
   await using fixture = await copyDataFixture('history')
-  await using released = await BrokerProcess.start({ ...fixture.options, checkout: await releasedCheckout('73794730') })
+  await using released = await BrokerProcess.start({ ...fixture.options, checkout: await releasedCheckout('0.5') })
   const client = await connect(released.bootstrapServers)
   expect(await contentsOf(client).finally(() => client.close())).toEqual(fixture.contents)
   expect((await released.stop()).exitCode).toBe(0)
@@ -81,7 +81,7 @@ test('release 0.5.0 serves a data directory with a history, and leaves its set-a
 test('this version reads a stored retry', () => expectStoredRetry(fixtureRetryDelayMs))
 
 test('release 0.5.0, which skips the delay, reads a stored retry', { tags: 'long' }, () =>
-  expectStoredRetry(-1, '73794730'),
+  expectStoredRetry(-1, '0.5'),
 )
 
 async function expectStoredRetry(delayMs: number, release?: Release): Promise<void> {
@@ -100,7 +100,7 @@ test('release 0.2.0 refuses a data directory with the new groups as newer', asyn
   await using fixture = await copyDataFixture('groups')
   await using released = new BrokerProcess({
     ...fixtureOptions(fixture.path),
-    checkout: await releasedCheckout('240ef3c'),
+    checkout: await releasedCheckout('0.2'),
   })
   const { exitCode, output } = await released.program.ended()
   expect([exitCode, output]).toEqual([1, expect.stringMatching(/^rookery: .*newer/m)])

@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 test('a queue of 0.9 goes on after its unfinished move, the way back, and a restore', {
   timeout: 400_000,
 }, async () => {
-  const checkout = await releasedCheckout('fb1dee3a')
+  const checkout = await releasedCheckout('0.9')
   await using folder = await temporaryFolder()
   await using source = await ClusterProcesses.start({ checkout, nodeCount: 1 })
   await using target = await ClusterProcesses.start({ checkout, nodeCount: 1 })
@@ -81,7 +81,7 @@ test('a queue of 0.9 goes on after its unfinished move, the way back, and a rest
 test('a single node of 0.9 loses no record if this release is the first to start on its older metadata', {
   timeout: 200_000,
 }, async () => {
-  const released = await releasedCheckout('fb1dee3a')
+  const released = await releasedCheckout('0.9')
   await using folder = await temporaryFolder()
   await using copy = await temporaryFolder()
   const metadata = join(folder.path, metadataLogFolder)

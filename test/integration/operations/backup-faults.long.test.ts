@@ -437,9 +437,9 @@ describe('formats', () => {
     expect(await workOff(broker)).toEqual(['1', '3'])
   })
 
-  test('a job continues the backups of 01d13cab, which then refuses the location by name', async () => {
+  test('a job continues the backups of 0.3, which then refuses the location by name', async () => {
     const { source, path, backUp, restored, files } = await setUp({ topics: ['a', 'b'] })
-    const main = join(await releasedCheckout('01d13cab'), 'src/cli/main.js')
+    const main = join(await releasedCheckout('0.3'), 'src/cli/main.js')
     const old = (...args: string[]) => runProgram(process.execPath, [main, ...args], inTime)
     for (const topic of 'ab') await write(source, topic, 'old')
     expect(await old('backup', '--to', path, '-b', source.bootstrapServers)).toMatchObject({ exitCode: 0 })

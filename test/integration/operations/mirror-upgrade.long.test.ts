@@ -16,7 +16,7 @@ const values = async (broker: Broker) => (await broker.records('orders', inTime)
 
 /** With `diesAtAppend` it exits after its first append. */
 async function released(broker: Broker, line: string, diesAtAppend = false) {
-  const source = join(await releasedCheckout('207053eb'), 'src')
+  const source = join(await releasedCheckout('0.8'), 'src')
   const hook = `import { TargetLog } from 'file://${source}/operations/mirror/target-log.js';
     const { append } = TargetLog.prototype;
     TargetLog.prototype.append = function (...args) { return append.apply(this, args).then(() => process.exit(9)) }`

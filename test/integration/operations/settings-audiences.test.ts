@@ -79,7 +79,7 @@ test.for<[string, (entry: Entry) => boolean, Handshakes]>([
   expect(before).toMatchObject({ ...settings, ...stateOf('promoted') })
 })
 
-test.for(['207053eb', 'fb1dee3a'] as const)("the commands of %s see a promoted topic's state", async (release) => {
+test.for(['0.8', '0.9'] as const)("the commands of %s see a promoted topic's state", async (release) => {
   const main = join(await releasedCheckout(release), 'src/cli/main.js')
   const line = `configs describe topic promoted --json -b ${broker.bootstrapServers}`
   const { stdout } = await startProgram(process.execPath, [main, ...line.split(' ')]).ended()

@@ -308,8 +308,8 @@ test('earlier releases and a broker without the store refuse tiered topics by na
   }
   const before = await contents()
   for (const [release, reason] of [
-    ['01d13cab', 'metadata.version 5 is newer'],
-    ['df0724bb', 'tiered.storage.version'],
+    ['0.3', 'metadata.version 5 is newer'],
+    ['after 0.3', 'tiered.storage.version'],
   ] as const) {
     await using released = new BrokerProcess({ folder: storage, checkout: await releasedCheckout(release) })
     const { exitCode, output } = await released.program.ended()
@@ -322,5 +322,5 @@ test('earlier releases and a broker without the store refuse tiered topics by na
     expect(await valuesOf(broker)).toEqual(['old', 'older', 'new'])
     await succeeds(broker, 'topics delete orders --yes')
   }
-  await using _plain = await BrokerProcess.start({ folder: storage, checkout: await releasedCheckout('df0724bb') })
+  await using _plain = await BrokerProcess.start({ folder: storage, checkout: await releasedCheckout('after 0.3') })
 })

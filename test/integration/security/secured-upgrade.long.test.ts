@@ -16,7 +16,7 @@ const partitionCount = 3
 describeWithPeer('openssl', 'a cluster of 0.2.0 with SASL_SSL and ACLs', () => {
   test('is upgraded node by node under load, and only then has the new features and requires the controller login', async () => {
     await using cluster = await ClusterProcesses.prepare({
-      checkout: await releasedCheckout('240ef3c'),
+      checkout: await releasedCheckout('0.2'),
       env: { ROOKERY_USERS: 'broker=broker-secret' },
       config: {
         ...standardAuthorizer,

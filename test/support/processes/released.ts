@@ -1,7 +1,7 @@
 /**
  * Released versions of Rookery, taken from git history, for tests of upgrades.
  *
- *   const checkout = await releasedCheckout('240ef3c')
+ *   const checkout = await releasedCheckout('0.2')
  *   await using cluster = await ClusterProcesses.start({ checkout })
  *   await cluster.upgrade(1) // stops node 1 and starts it from this checkout
  *
@@ -13,25 +13,31 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:f
 import { stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'
 
-export type Release =
-  | 'f5bf749'
-  | '240ef3c'
-  | '01d13cab'
-  | 'df0724bb'
-  | '2d1f5ea4'
-  | '73794730'
-  | '38307d28'
-  | '9f8846fd'
-  | '207053eb'
-  | 'fb1dee3a'
-  | 'c19591f3'
-  | 'd178a4e9'
+/** The commit of each release. */
+export const releaseCommits = {
+  '0.1': 'f5bf749',
+  '0.2': '240ef3c',
+  '0.3': '01d13cab',
+  // Not a release: a commit that knows `metadata.version` 5, but no tiered storage.
+  'after 0.3': 'df0724bb',
+  '0.4': '2d1f5ea4',
+  '0.5': '73794730',
+  '0.6': '38307d28',
+  '0.7': '9f8846fd',
+  '0.8': '207053eb',
+  '0.9': 'fb1dee3a',
+  '0.10': 'c19591f3',
+  '0.11': 'd178a4e9',
+} as const
+
+export type Release = keyof typeof releaseCommits
 
 const root = join(import.meta.dirname, '../../..')
 const cache = join(root, 'node_modules/.cache/released')
 
 /** Returns the directory of a runnable copy of the release. The first call makes it; that needs git and tar. */
-export async function releasedCheckout(commit: Release): Promise<string> {
+export async function releasedCheckout(release: Release): Promise<string> {
+  const commit = releaseCommits[release]
   const checkout = join(cache, commit)
   if (existsSync(checkout)) return checkout
   await mkdir(cache, { recursive: true })
@@ -49,7 +55,7 @@ export async function releasedCheckout(commit: Release): Promise<string> {
   return checkout
 }
 
-function archiveOf(commit: Release): Buffer {
+function archiveOf(commit: string): Buffer {
   try {
     const args = ['archive', commit, 'package.json', 'proto', 'src']
     return execFileSync('git', args, { cwd: root, maxBuffer: 1 << 28, stdio: 'pipe' })

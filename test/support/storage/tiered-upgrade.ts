@@ -11,11 +11,11 @@ import { filesIn, storeSettings, tiered } from './tiered-topics.ts'
 const topic = 'orders'
 const partitionCount = 3
 
-/** Upgrades a cluster of 2d1f5ea4 node by node, while records of a tiered topic are written and leave the disks. */
+/** Upgrades a cluster of 0.4 node by node, while records of a tiered topic are written and leave the disks. */
 export async function expectTieredUpgrade(mode: Readonly<Record<string, string>>): Promise<void> {
   await using store = await temporaryFolder()
   await using cluster = await ClusterProcesses.start({
-    checkout: await releasedCheckout('2d1f5ea4'),
+    checkout: await releasedCheckout('0.4'),
     config: {
       ...mode,
       ...storeSettings(store.path),
