@@ -5,10 +5,11 @@ import { cloudTable, cloudTables } from './cloud/tables.ts'
 import { seconds, summarize } from './failover/analysis.ts'
 import { readAttempts } from './failover/attempts.ts'
 import { chartOf } from './failover/chart.ts'
+import { systems } from './failover/plan.ts'
 import { reportOf } from './failover/report.ts'
 import { publishedJobTables, serviceHeadline } from './jobs/tables.ts'
 import { markdownTable, reportText } from './report/print.ts'
-import { type Row, readRows, resultsPath } from './report/rows.ts'
+import { type Row, readRows, releaseText, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
 import { durabilityChart } from './throughput/durability-chart.ts'
 import { brokerRows, headlineTable, isHeadline, publishedRates } from './throughput/tables.ts'
@@ -53,16 +54,20 @@ export const benchFiles = {
 function failoverTable(): string {
   const waitOf = (id: string, name: string) =>
     `${seconds(kills.cells.find(({ system, scenario }) => system === id && scenario === name)!.waitMs.median)} s`
-  const systems = ['rookery-raft', 'rookery-zookeeper', 'kafka-kraft', 'kafka-zookeeper']
+  const ids = ['rookery-raft', 'rookery-zookeeper', 'kafka-kraft', 'kafka-zookeeper']
+  const shown = ids.map((id) => systems.find((system) => system.id === id)!)
   const table = markdownTable({
-    head: ['Writes stop after a kill of', 'Rookery, Raft', 'Rookery, ZooKeeper', 'Kafka, KRaft', 'Kafka, ZooKeeper'],
+    head: ['', ...shown.map(({ name }) => name)],
     body: [
-      ['A broker', ...systems.map((id) => waitOf(id, 'kill-leader'))],
-      ['The controller', ...systems.map((id) => waitOf(id, 'kill-both'))],
+      ['Default session timeout', ...shown.map(({ sessionMs }) => `${sessionMs / 1000} s`)],
+      ['Writes stop after a kill of a broker', ...ids.map((id) => waitOf(id, 'kill-leader'))],
+      ['Writes stop after a kill of the controller', ...ids.map((id) => waitOf(id, 'kill-both'))],
     ],
   })
+  const release = releaseText(readAttempts(resultsPath('failover-kill')))
+  const equal = `${waitOf('rookery-sessions', 'equal-leader')} and ${waitOf('kafka-kraft', 'equal-leader')}`
   return (
-    `${table}\n\nThese are medians, with default timeouts and a producer that polls for the new leader. With Raft, Rookery notices a dead process at once, ` +
-    `and the others wait for a timeout. If both wait for 3 s, Rookery takes ${waitOf('rookery-sessions', 'equal-leader')} and Kafka ${waitOf('kafka-kraft', 'equal-leader')}.`
+    `${table}\n\nThese are medians for ${release}, with a producer that polls for the new leader. With Raft, Rookery notices a dead process at once. The others wait for their session timeout. ` +
+    `With that crash detection off and both timeouts at 3 s, Rookery and Kafka are about equally fast: ${equal}.`
   )
 }

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NamespaceNetwork } from '../../test/support/faults/namespace-network.ts'
 import { figure } from '../report/numbers.ts'
-import { commitOf } from '../rig/machine.ts'
+import { commitOf, ownRelease } from '../rig/machine.ts'
 import { seconds } from './analysis.ts'
 import { addAttempt, isDisturbed, needsAttempt, type Observation, readAttempts } from './attempts.ts'
 import { applicationCapMs, type Scenario, type System } from './plan.ts'
@@ -41,7 +41,15 @@ async function measure(job: Job): Promise<void> {
         (each) => each.system === system.id && each.case === scenario.id && each.run === run,
       )
     while (needsAttempt(attempts())) {
-      const head = { case: scenario.id, system: system.id, run, date: new Date().toISOString(), commit, machine }
+      const head = {
+        case: scenario.id,
+        system: system.id,
+        run,
+        date: new Date().toISOString(),
+        commit,
+        release: ownRelease,
+        machine,
+      }
       const logs = join(resultsFolder, 'logs', `${system.id}-${scenario.id}-${run}-${attempts().length + 1}`)
       try {
         if (testbed?.setup !== scenario.setup) {

@@ -1,6 +1,6 @@
 import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
-import { mediansOf, originText, type Row } from '../report/rows.ts'
+import { mediansOf, originText, type Row, releaseText } from '../report/rows.ts'
 import { publishable } from '../report/table.ts'
 import { caseName, kindOf, loads } from './cases.ts'
 
@@ -32,7 +32,7 @@ export function serviceHeadline(stored: readonly Row[]): string {
     return count(mediansOf(row)['messages/s']!)
   }
   return (
-    `On three nodes, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
+    `On three nodes of ${releaseText(rows)}, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
     `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*no sync/)}, or ${rateOf(/^NATS.*syncs/)} if it waits for the disk.`
   )
 }

@@ -1,10 +1,10 @@
 import { companyText, hadCompany, meterCompany } from '../rig/company.ts'
-import { commitOf, machineText, ownCheckout } from '../rig/machine.ts'
+import { commitOf, machineText, ownCheckout, ownRelease } from '../rig/machine.ts'
 import { count } from './numbers.ts'
 import { type Figures, type Row, readRows, storeRows, valuesOf } from './rows.ts'
 
 /** A row as a benchmark reports it, without its origin. */
-export type MeasuredRow = Omit<Row, 'machine' | 'commit' | 'date' | 'command'>
+export type MeasuredRow = Omit<Row, 'machine' | 'commit' | 'release' | 'date' | 'command'>
 
 /** Collects the rows of one command, and stores them for `--save`. */
 export class Results {
@@ -15,7 +15,7 @@ export class Results {
   readonly #notes: string[] = []
   readonly #company = meterCompany()
   readonly #path: string | undefined
-  readonly #origin: Pick<Row, 'machine' | 'commit' | 'date' | 'command'>
+  readonly #origin: Pick<Row, 'machine' | 'commit' | 'release' | 'date' | 'command'>
 
   /** `args` are the arguments of `npm run bench`. Without a path nothing is stored. */
   constructor(path: string | undefined, args: readonly string[]) {
@@ -24,6 +24,7 @@ export class Results {
     this.#origin = {
       machine: machineText(),
       commit: commitOf(ownCheckout),
+      release: ownRelease,
       date: new Date().toISOString(),
       command: commandLine(args),
     }

@@ -13,6 +13,8 @@ export interface Row<Sample = Figures> {
   readonly machine: string
   /** The commit of the checkout that ran the benchmark. */
   readonly commit: string
+  /** The version of Rookery that this commit is, or is a part of. */
+  readonly release?: string
   /** One for each run. */
   readonly samples: readonly Sample[]
   readonly date: string
@@ -44,7 +46,15 @@ export function mediansOf(row: Pick<Row, 'samples'>): Figures {
 export function originText(rows: readonly Row<unknown>[]): string {
   const commits = distinct(rows, ({ version, commit }) => (version === undefined ? commit : undefined))
   const dates = distinct(rows, ({ date }) => date.slice(0, 10))
-  return `Measured on ${dates}${commits && ` at commit ${commits}`}, with ${distinct(rows, ({ machine }) => machine)}.`
+  const releases = releaseText(rows)
+  const code = `${commits && ` at commit ${commits}`}${releases && ` (${releases})`}`
+  return `Measured on ${dates}${code}, with ${distinct(rows, ({ machine }) => machine)}.`
+}
+
+/** `Rookery 0.12.0`. Empty if the rows don't say. */
+export function releaseText(rows: readonly Row<unknown>[]): string {
+  const releases = distinct(rows, ({ release }) => release)
+  return releases && `Rookery ${releases}`
 }
 
 /**

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   statfsSync,
   unlinkSync,
@@ -17,6 +18,7 @@ import type { ProduceLoad } from '../load/load.ts'
 import { runLoad, startSink } from '../load/run-load.ts'
 
 export const ownCheckout = join(import.meta.dirname, '../..')
+export const ownRelease: string = JSON.parse(readFileSync(join(ownCheckout, 'package.json'), 'utf8')).version
 
 const tmpfsType = 0x0102_1994
 

@@ -1,7 +1,7 @@
 import { figureChart } from '../report/chart.ts'
 import { count, distinct } from '../report/numbers.ts'
 import { markdownTable, type Report, type Table } from '../report/print.ts'
-import { mediansOf, originText, type Row, valuesOf } from '../report/rows.ts'
+import { mediansOf, originText, type Row, releaseText, valuesOf } from '../report/rows.ts'
 import { publishable, runsText, type View } from '../report/table.ts'
 import { companyFigure, hadCompany } from '../rig/company.ts'
 import { type Case, cases } from './cases.ts'
@@ -45,7 +45,10 @@ export function publishedRates(stored: readonly Row[], isChosen: (row: Case) => 
   const rows = publishable(brokerRows(stored, isChosen))
   if (rows.length === 0) return 'No run is stored.'
   const notes = [runsNote(rows), ...gapNotes(rows), ...diskNote(stored), originText(rows)]
-  return [markdownTable(ratioTable(rows)), markdownTable(rateTable(rows)), notes.join('\n')].join('\n\n')
+  const ratios = ratioTable(rows)
+  // The notes say why a load has no ratio at all.
+  const body = ratios.body.filter(([, ...cells]) => cells.some((cell) => cell !== 'not measured'))
+  return [markdownTable({ ...ratios, body }), markdownTable(rateTable(rows)), notes.join('\n')].join('\n\n')
 }
 
 /** The loads in README, each with its title there. */
@@ -144,7 +147,8 @@ function medianTable(rows: readonly Row[], figuresOf: (row: Case) => readonly st
 
 function runsNote(rows: readonly Row[]): string {
   const version = distinct(rows, (row) => row.version)
-  return `Medians of ${distinct(rows, runsText)}${version && `, with Kafka ${version}`}.`
+  const systems = [releaseText(rows), version && `Kafka ${version}`].filter(Boolean).join(' and ')
+  return `Each figure is the median of its runs (${distinct(rows, runsText)})${systems && `, with ${systems}`}.`
 }
 
 function diskNote(rows: readonly Row[]): string[] {
