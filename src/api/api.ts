@@ -17,6 +17,8 @@ export interface RequestContext<Services = ApiServices> {
   /** The size of the request with its header. */
   readonly requestBytes: number
   readonly services: Services
+  /** Set for a large request, which holds heap that others may need: the longest that it may wait for records. */
+  readonly maxPollMs?: number | undefined
   /** Fault injection for share sessions: the error of a topic whose records must be left untouched. */
   readonly injectedError?: (topic: string) => ErrorName | undefined
 }

@@ -41,7 +41,13 @@ import { apiVersionsFallback } from './handlers/api-versions.ts'
 import { replicaOf } from './handlers/fetch.ts'
 import { logRefusal } from './limits/log-refusal.ts'
 import { withMetadataBudget } from './limits/metadata-budget.ts'
-import { heapBytesOf, LargeRequests, maxResponseBytesOf, maxTextBytesOf } from './limits/request-limits.ts'
+import {
+  type HeapShare,
+  heapBytesOf,
+  LargeRequests,
+  maxResponseBytesOf,
+  maxTextBytesOf,
+} from './limits/request-limits.ts'
 import { ApiProbe } from './probe.ts'
 import { requestQuotaOf } from './quotas/request-quota.ts'
 import { charge } from './quotas/throttling.ts'
@@ -116,7 +122,9 @@ export class Dispatcher implements RequestHandler {
     this.#interceptor = interceptor
     const audited = served.map((each) => withAudit(withMetadataBudget(each), auditRules.get(each.api.key)))
     this.#served = new Map(audited.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
-    this.#largeRequests = new LargeRequests(services.platform.memory)
+    this.#largeRequests = new LargeRequests(services.platform.memory, services.platform.timers, (waitingCount) =>
+      services.log.warn({ waitingCount }, 'large requests have waited long for heap, and begin beyond their limit'),
+    )
     this.#maxTextBytes = maxTextBytesOf(services.platform.memory)
     this.#maxResponseBytes = maxResponseBytesOf(services)
     this.#software = new ClientSoftware(services.metrics)
@@ -220,10 +228,10 @@ export class Dispatcher implements RequestHandler {
     // A broker's request never waits for heap, because the requests that hold the heap may be waiting for it.
     if (heapBytes === 0 || (isBetweenBrokers(served, header, request) && this.#mayActAsBroker(session)))
       return this.#answer(served, header, request, frame.length, session, steered, startMs)
-    const room = this.#largeRequests.take(heapBytes)
+    const share = this.#largeRequests.take(heapBytes)
     const takesTurns = reader.elementCount >= minElementsForTurns
     // A request that waits must not keep its objects, so it is decoded again.
-    const large = { frame, heapBytes, room, takesTurns, request: room === undefined ? request : undefined }
+    const large = { frame, share, takesTurns, request: share.room === undefined ? request : undefined }
     return this.#answerLarge(served, header, large, session, steered, startMs)
   }
 
@@ -235,7 +243,7 @@ export class Dispatcher implements RequestHandler {
   async #answerLarge(
     served: ServedApi,
     header: RequestHeader,
-    { frame, heapBytes, room, takesTurns, request }: LargeRequest,
+    { frame, share, takesTurns, request }: LargeRequest,
     session: Session,
     steered: SteeredClient | undefined,
     startMs: number | undefined,
@@ -250,16 +258,19 @@ export class Dispatcher implements RequestHandler {
     }
     session.largeRequestBegun = begun.promise
     try {
-      if (room !== undefined) await room.then(() => loop.nextTurn())
+      if (share.room !== undefined) await share.room.then(() => loop.nextTurn())
       const decoded = request ?? decodeAgain(served, frame)
       if (takesTurns) await loop.nextTurn()
       const sinceMs = decodingMs === undefined ? undefined : clock.monotonic() - decodingMs
-      const answer = this.#answer(served, header, decoded, frame.length, session, steered, sinceMs, takesTurns)
+      const answer = this.#answer(served, header, decoded, frame.length, session, steered, sinceMs, {
+        takesTurns,
+        share,
+      })
       letOthersBegin()
       return await answer
     } finally {
       letOthersBegin()
-      this.#largeRequests.release(heapBytes)
+      share.release()
     }
   }
 
@@ -289,7 +300,7 @@ export class Dispatcher implements RequestHandler {
     steered: SteeredClient | undefined,
     /** The time before decoding. Undefined if no client has a request quota. */
     startMs: number | undefined,
-    takesTurns = false,
+    large?: Pick<LargeRequest, 'takesTurns' | 'share'>,
   ): Answer | Promise<Answer> {
     const { apiVersion, clientId } = header
     const { connection } = session
@@ -299,7 +310,16 @@ export class Dispatcher implements RequestHandler {
     // A data thread gets here only for the handlers that take a `DataContext`.
     const services = this.#services as ApiServices
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
-    const context: RequestContext = { apiVersion, clientId, connection, session, permissions, requestBytes, services }
+    const context: RequestContext = {
+      apiVersion,
+      clientId,
+      connection,
+      session,
+      permissions,
+      requestBytes,
+      services,
+      maxPollMs: large?.share.maxPollMs,
+    }
     this.#classify(served.api, request, context)
     const { kind } = connection.loop
     const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
@@ -346,7 +366,7 @@ export class Dispatcher implements RequestHandler {
     }
     // Charged at once, so that this response has the throttle time. The meter counts the rest of the request's work.
     if (quota !== undefined) charge(quota, session.requestMeter.prepay(clock.monotonic() - startMs!), context)
-    if (takesTurns) reply = Promise.resolve(reply).then((made) => connection.loop.nextTurn().then(() => made))
+    if (large?.takesTurns) reply = Promise.resolve(reply).then((made) => connection.loop.nextTurn().then(() => made))
     return reply instanceof Promise ? reply.then(done, failed) : done(reply)
   }
 
@@ -374,9 +394,7 @@ export class Dispatcher implements RequestHandler {
 
 interface LargeRequest {
   readonly frame: Buffer
-  readonly heapBytes: number
-  /** Resolves when there is heap for it. Undefined if there is now. */
-  readonly room: Promise<void> | undefined
+  readonly share: HeapShare
   readonly takesTurns: boolean
   /** Undefined if it has to wait. */
   readonly request: object | undefined
@@ -385,6 +403,8 @@ interface LargeRequest {
 /** True for the requests that brokers send to each other while a client's request waits for them. */
 function isBetweenBrokers({ api, access }: ServedApi, { apiVersion }: RequestHeader, request: object): boolean {
   if (api === apis.Fetch) return replicaOf(request as FetchRequest, apiVersion) >= 0
+  if (api === apis.ListOffsets || api === apis.OffsetForLeaderEpoch)
+    return (request as { replicaId: number }).replicaId >= 0
   if (api === apis.AddPartitionsToTxn) return apiVersion >= 4
   return api === apis.WriteTxnMarkers || access.cluster === 'clusterAction'
 }

@@ -14,6 +14,8 @@ const maxFoldedRanges = 4
 /** The heap of a compiled pattern: a fixed part, and a part for each unit of its size. */
 const fixedBytes = 8000
 const bytesPerUnit = 300
+/** The copies of a Unicode class compile quickly. But in an anchored pattern each has the class's ranges again. */
+const unitsPerClassCopy = 25
 
 export interface ClientPattern {
   /** True if the whole text matches. It takes up to `size` steps for each character. */
@@ -26,7 +28,7 @@ export interface ClientPattern {
 /** Returns the reason if the pattern is invalid or too costly. */
 export async function compilePattern(pattern: string): Promise<ClientPattern | string> {
   const tooLarge = `it is larger than ${maxPatternSize} characters, with its repetitions written out`
-  const estimate = pattern.length > maxPatternSize ? pattern.length : expandedSize(pattern)
+  const estimate = pattern.length > maxPatternSize ? pattern.length : expandedSize(pattern, 0)
   if (estimate > maxPatternSize) return tooLarge
   const wideRanges = /\(\?[a-zA-Z]*i/.test(pattern) ? pattern.match(/-(?:\\x\{|[^ -~])/g) : null
   if ((wideRanges?.length ?? 0) > maxFoldedRanges)
@@ -40,7 +42,7 @@ export async function compilePattern(pattern: string): Promise<ClientPattern | s
       // `compiled.matches` builds a DFA, which takes ten times as long on the worst patterns.
       matches: (text) => compiled.matcher(text).matches(),
       size,
-      sizeBytes: fixedBytes + bytesPerUnit * Math.max(size, estimate),
+      sizeBytes: fixedBytes + bytesPerUnit * Math.max(size, expandedSize(pattern, unitsPerClassCopy)),
     }
   } catch (error) {
     if (error instanceof RE2JSException) return error.message
@@ -52,8 +54,8 @@ export async function compilePattern(pattern: string): Promise<ClientPattern | s
 const token =
   /\(\?[a-zA-Z-]*\)|\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?|\{(\d+)(?:,(\d*))?\}|./gs
 
-/** Estimates the size of the compiled program, which has a copy of `x` for each count of `x{n}`. */
-function expandedSize(pattern: string): number {
+/** Estimates the size of the compiled program, which has a copy of `x` for each count of `x{n}`. `copyUnits` is added for each copy of a Unicode class. */
+function expandedSize(pattern: string, copyUnits: number): number {
   const outer: number[] = []
   let size = 0
   let last = 0
@@ -76,12 +78,12 @@ function expandedSize(pattern: string): number {
       size += last * (count - 1)
       last *= count
     } else {
-      // A Unicode class has hundreds of ranges, which are slow to compile. Its copies cost less than the first.
+      // A Unicode class has hundreds of ranges, which are slow to compile.
       const isQuoted = text.startsWith('\\Q')
       const classCount = isQuoted ? 0 : (text.match(/\\[pP]/g)?.length ?? 0)
-      last = isQuoted ? text.length : 1 + 25 * classCount
+      last = isQuoted ? text.length : 1 + copyUnits * classCount
       size += last
-      classesSize += 75 * classCount
+      classesSize += 100 * classCount
     }
   }
   return outer.reduce((sum, each) => sum + each, size + classesSize)

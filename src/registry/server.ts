@@ -172,7 +172,8 @@ export class RegistryServer {
     const { headers, url = '', method = '' } = request
     if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
     if (headers.origin !== undefined && this.#isOpenOnLoopback && isForeignName(hostNameOf(headers))) {
-      const expected = 'without logins, a browser must use localhost or an IP address'
+      const expected =
+        'without logins, a browser must use localhost or an IP address. To allow this name, put it into schema.registry.listeners'
       throw new RegistryError('forbidden', `Host ${quoted(hostNameOf(headers))}: ${expected}`)
     }
     if (this.#running.size >= maxRunningRequests || this.#unsent.get(stream)!.size > maxUnsentPerConnection)

@@ -9,7 +9,8 @@ import { fixes } from './procedures/fixes.ts'
 import { directoryFixes } from './swarm/directories/fixes.ts'
 import { staleFixes } from './swarm/stale/fixes.ts'
 
-const name = process.env.ROOKERY_WITHOUT_FIX ?? ''
+// `rookery start` would take the variable for a setting, so a node's process gets the name as `without-fix.ts?fix=NAME`.
+const name = new URL(import.meta.url).searchParams.get('fix') ?? process.env.ROOKERY_WITHOUT_FIX ?? ''
 const edits = name in fixes ? [fixes[name]!] : (staleFixes[name] ?? costlyFixes[name] ?? directoryFixes[name])?.edits
 if (edits === undefined)
   throw new Error(

@@ -121,6 +121,11 @@ export function loginLeftMs({ session }: DataContext): number {
   return session.loginLeftMs?.() ?? Number.POSITIVE_INFINITY
 }
 
+/** The longest that a fetch may wait for records, whatever it asks for. */
+export function pollLimitMs(context: DataContext): number {
+  return Math.min(Math.ceil(loginLeftMs(context)), context.maxPollMs ?? Number.POSITIVE_INFINITY)
+}
+
 /** The client's permissions now. Those of the context are from the request's start, and a fetch may wait for hours. */
 export function currentPermissions({ services, session }: DataContext): Permissions {
   return services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted

@@ -13,7 +13,7 @@ import {
   type FetchSessionId,
 } from '../../replication/index.ts'
 import { type Quota, unrestricted } from '../../security/index.ts'
-import { currentPermissions, loginLeftMs } from '../access/enforcement.ts'
+import { currentPermissions, loginLeftMs, pollLimitMs } from '../access/enforcement.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
 import { charge, quotaOf } from '../quotas/throttling.ts'
@@ -330,7 +330,7 @@ function readRequest(
   }
   return {
     turnaroundMs: session.fetchTurnaroundMs,
-    maxWaitMs: endsNow ? 0 : Math.max(0, Math.min(request.maxWaitMs, limitMs, Math.ceil(loginLeftMs(context)))),
+    maxWaitMs: endsNow ? 0 : Math.max(0, Math.min(request.maxWaitMs, limitMs, pollLimitMs(context))),
     minBytes: Math.min(request.minBytes, quota?.burstBytes ?? request.minBytes),
     maxBytes: Math.min(request.maxBytes, services.config.values.fetchMaxBytes, quota?.burstBytes ?? request.maxBytes),
     lend: (maxBytes: number) => connection.lendResponseBytes(maxBytes),

@@ -1,4 +1,4 @@
-import { chunksOf, type Uuid, zeroUuid } from '../../base/index.ts'
+import { stringBytes, type Uuid, zeroUuid } from '../../base/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
 import { partitionHolding } from '../../coordinator-runtime/index.ts'
 import type { OffsetFetchResponse as FetchedGroup, FetchedOffset } from '../../group/index.ts'
@@ -79,25 +79,56 @@ interface AskedGroup {
 /** The heap of one offset on its way into the response, beside its metadata. */
 const bytesPerOffset = 200
 const groupsPerTurn = 100
+/** A turn also ends when its groups have this much stored state. Their offsets take up to six times as much in a response. */
+const storedBytesPerTurn = 2 * 1024 * 1024
 
-/** A stored offset takes 32 bytes, and long metadata lies outside the heap. So the offsets of all groups may not fit into it. */
+/** The heap of the offsets that all running requests of a broker hold. */
+const heldBytes = new WeakMap<RequestContext['services'], number>()
+
+/**
+ * A stored offset takes 32 bytes, and long metadata lies outside the heap. So the offsets of all groups may not fit into it, and
+ * a small request can ask for them. If other requests hold the heap, the client gets an error that it retries.
+ */
 async function fetchWithinHeap(
   asked: Parameters<RequestContext['services']['groups']['offsetFetch']>[0],
   { services, connection }: RequestContext,
 ): Promise<FetchedGroup[]> {
   const maxBytes = Math.floor(services.platform.memory.threadBytes / 2)
+  const nextTurn = () => connection.loop.nextReadTurn()
   const fetched: FetchedGroup[] = []
-  let sizeBytes = 0
-  for (const some of chunksOf(asked, groupsPerTurn)) {
-    if (fetched.length > 0) await connection.loop.nextReadTurn()
-    for (const group of await services.groups.offsetFetch(some, () => connection.loop.nextReadTurn())) {
-      fetched.push(group)
-      for (const { partitions } of group.ok ? group.topics : [])
-        for (const { metadata } of partitions) sizeBytes += bytesPerOffset + (metadata?.length ?? 0)
+  let ownBytes = 0
+  try {
+    while (fetched.length < asked.length) {
+      if (fetched.length > 0) await nextTurn()
+      const some: (typeof asked)[number][] = []
+      let storedBytes = 0
+      for (const group of asked.slice(fetched.length, fetched.length + groupsPerTurn)) {
+        if (storedBytes >= storedBytesPerTurn) break
+        some.push(group)
+        storedBytes += services.groups.sizeBytesOf(group.groupId) ?? 0
+      }
+      const groups = await services.groups.offsetFetch(some, nextTurn)
+      const addedBytes = heapBytesOf(groups)
+      fetched.push(...groups)
+      ownBytes += addedBytes
+      heldBytes.set(services, (heldBytes.get(services) ?? 0) + addedBytes)
+      if (ownBytes > maxBytes) throw new MessageTooLargeError(maxBytes, 'half of the heap')
+      // A request that ends in its first turn holds nothing for long, so a consumer's own request is never turned away.
+      if (heldBytes.get(services)! > maxBytes && fetched.length < asked.length)
+        return asked.map(({ groupId }) => ({ ok: false, groupId, reason: 'coordinator-load-in-progress' }))
     }
-    if (sizeBytes > maxBytes) throw new MessageTooLargeError(maxBytes, 'half of the heap')
+    return fetched
+  } finally {
+    heldBytes.set(services, (heldBytes.get(services) ?? 0) - ownBytes)
   }
-  return fetched
+}
+
+function heapBytesOf(groups: readonly FetchedGroup[]): number {
+  let sizeBytes = 0
+  for (const { partitions } of groups.flatMap((group) => (group.ok ? group.topics : []))) {
+    for (const { metadata } of partitions) sizeBytes += bytesPerOffset + (metadata ? stringBytes(metadata) : 0)
+  }
+  return sizeBytes
 }
 
 function groupsOf(request: OffsetFetchRequest, { apiVersion, services }: RequestContext): readonly AskedGroup[] {

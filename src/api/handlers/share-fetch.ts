@@ -1,6 +1,6 @@
 import { apis, ErrorCode, type ShareFetchRequest, shareAcquireModes } from '../../protocol/index.ts'
 import type { PartitionAnswer, ShareStateResult } from '../../share/index.ts'
-import { currentPermissions, loginLeftMs } from '../access/enforcement.ts'
+import { currentPermissions, loginLeftMs, pollLimitMs } from '../access/enforcement.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
 import { checkShareRequest, responsesOf, resultFieldsOf } from '../groups/share-requests.ts'
@@ -69,7 +69,7 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
   const maxWaitMs = request.minBytes <= 1 ? Math.min(request.maxWaitMs, fetchIdleWaitMaxMs) : request.maxWaitMs
   return {
     forgotten: request.forgottenTopicsData,
-    maxWaitMs: Math.min(maxWaitMs, Math.ceil(loginLeftMs(context))),
+    maxWaitMs: Math.min(maxWaitMs, pollLimitMs(context)),
     isRevoked: () => isRevoked(request.groupId!, context),
     minBytes: Math.min(request.minBytes, maxBytes),
     maxBytes,

@@ -10,7 +10,7 @@
  *
  * A lower limit of elements would be simpler, but would refuse honest requests that a large heap serves well.
  */
-import type { MemoryLimits } from '../../platform/index.ts'
+import type { MemoryLimits, Timer, Timers } from '../../platform/index.ts'
 import type { Reader } from '../../protocol/index.ts'
 import type { DataServices } from '../services.ts'
 
@@ -37,51 +37,105 @@ export function heapBytesOf({ elementCount, textBytes }: Reader): number {
   return bytes < smallRequestBytes ? 0 : bytes
 }
 
+/** A long poll that would hold up other large requests waits for records no longer than this. */
+const maxCrowdedPollMs = 500
+/** If no request of a full account ends for this long, they are waiting for something else, and stop counting. */
+const maxStuckMs = 10_000
+
+/** One request's part of the heap. */
+export interface HeapShare {
+  /** Resolves when the request may begin. Undefined if it may now. */
+  readonly room: Promise<void> | undefined
+  /** The longest that it may wait for records. Known once it may begin. */
+  readonly maxPollMs: number
+  /** Call it once, when the request has its response. */
+  release(): void
+}
+
 /**
  * The heap of the large requests that a thread is working on. Those that take over an eighth of the heap have an account of
- * their own, so that a huge long poll does not hold up requests for a few thousand partitions.
+ * their own, so that they do not hold up requests for a few thousand partitions.
+ *
+ * Requests that only wait must not keep others out. Twelve idle fetches of 10,000 partitions would fill an account for as long as
+ * their clients like. So only the first half of an account may poll for long, which leaves room for any other request. Other
+ * waits, such as a join's, cannot be cut short. `maxStuckMs` ends their hold on the account.
  */
 export class LargeRequests {
-  readonly #shareBytes: number
-  readonly #large = new Account()
-  readonly #huge = new Account()
+  readonly #limitBytes: number
+  readonly #large: Account
+  readonly #huge: Account
 
-  constructor({ threadBytes }: MemoryLimits) {
-    this.#shareBytes = threadBytes / 8
+  constructor({ threadBytes }: MemoryLimits, timers: Pick<Timers, 'set'>, onStuck: (waitingCount: number) => void) {
+    this.#limitBytes = threadBytes / 4
+    this.#large = new Account(this.#limitBytes, timers, onStuck)
+    this.#huge = new Account(this.#limitBytes, timers, onStuck)
   }
 
-  /** Undefined if the request may begin now. In both cases, call `release` when it has its response. */
-  take(bytes: number): Promise<void> | undefined {
-    return this.#accountOf(bytes).take(bytes, 2 * this.#shareBytes)
+  take(bytes: number): HeapShare {
+    return (bytes > this.#limitBytes / 2 ? this.#huge : this.#large).take(bytes)
   }
+}
 
-  release(bytes: number): void {
-    this.#accountOf(bytes).release(bytes, 2 * this.#shareBytes)
-  }
-
-  #accountOf(bytes: number): Account {
-    return bytes > this.#shareBytes ? this.#huge : this.#large
-  }
+interface Share extends HeapShare {
+  readonly bytes: number
+  room: Promise<void> | undefined
+  maxPollMs: number
+  begin?: () => void
 }
 
 /** First come, first served. A request above the limit runs alone. */
 class Account {
+  readonly #limitBytes: number
+  readonly #timers: Pick<Timers, 'set'>
+  readonly #onStuck: (waitingCount: number) => void
+  readonly #running = new Set<Share>()
+  readonly #waiting: Share[] = []
   #usedBytes = 0
-  readonly #waiting: { readonly bytes: number; readonly begin: () => void }[] = []
+  /** Set while requests wait. */
+  #stuckTimer: Timer | undefined
 
-  take(bytes: number, limitBytes: number): Promise<void> | undefined {
-    if (this.#waiting.length === 0 && this.#tryAdd(bytes, limitBytes)) return undefined
-    return new Promise((begin) => this.#waiting.push({ bytes, begin }))
+  constructor(limitBytes: number, timers: Pick<Timers, 'set'>, onStuck: (waitingCount: number) => void) {
+    this.#limitBytes = limitBytes
+    this.#timers = timers
+    this.#onStuck = onStuck
   }
 
-  release(bytes: number, limitBytes: number): void {
-    this.#usedBytes -= bytes
-    while (this.#waiting.length > 0 && this.#tryAdd(this.#waiting[0]!.bytes, limitBytes)) this.#waiting.shift()!.begin()
+  take(bytes: number): HeapShare {
+    const share: Share = { bytes, room: undefined, maxPollMs: 0, release: () => this.#release(share) }
+    if (this.#waiting.length === 0 && this.#tryAdd(share)) return share
+    share.room = new Promise((resolve) => {
+      share.begin = resolve
+    })
+    this.#waiting.push(share)
+    this.#stuckTimer ??= this.#timers.set(maxStuckMs, this.#forgetRunning)
+    return share
   }
 
-  #tryAdd(bytes: number, limitBytes: number): boolean {
-    const fits = this.#usedBytes === 0 || this.#usedBytes + bytes <= limitBytes
-    if (fits) this.#usedBytes += bytes
-    return fits
+  #release(share: Share): void {
+    if (!this.#running.delete(share)) return
+    this.#usedBytes -= share.bytes
+    this.#admit()
+  }
+
+  readonly #forgetRunning = (): void => {
+    this.#onStuck(this.#waiting.length)
+    this.#running.clear()
+    this.#usedBytes = 0
+    this.#admit()
+  }
+
+  #admit(): void {
+    while (this.#waiting.length > 0 && this.#tryAdd(this.#waiting[0]!)) this.#waiting.shift()!.begin!()
+    this.#stuckTimer?.cancel()
+    this.#stuckTimer = this.#waiting.length === 0 ? undefined : this.#timers.set(maxStuckMs, this.#forgetRunning)
+  }
+
+  #tryAdd(share: Share): boolean {
+    const fits = this.#usedBytes === 0 || this.#usedBytes + share.bytes <= this.#limitBytes
+    if (!fits) return false
+    this.#running.add(share)
+    this.#usedBytes += share.bytes
+    share.maxPollMs = this.#usedBytes <= this.#limitBytes / 2 ? Number.POSITIVE_INFINITY : maxCrowdedPollMs
+    return true
   }
 }

@@ -277,8 +277,8 @@ function on(node: CostlyNode): string[] {
 
 /** Runs a command with the node's small heap. Its output is dropped, because it may have hundreds of megabytes. */
 async function rookery({ command }: CostlyNode, ...args: string[]): Promise<void> {
-  const child = spawn(process.execPath, [...command.args, ...args], {
-    env: command.env,
+  const child = spawn(process.execPath, [...command, ...args], {
+    env: {},
     stdio: ['ignore', 'ignore', 'pipe'],
     timeout: 100_000,
   })

@@ -7,6 +7,8 @@ import { maxJsonValues } from '../../../src/base/index.ts'
 import { changes, questions } from '../../../src/http/console/api/calls.ts'
 import { paths } from '../../../src/registry/routes.ts'
 import { range } from '../../support/clients/state-makers.ts'
+import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'
+import { freePorts } from '../../support/processes/free-ports.ts'
 import { type CostlyInput, type CostlyNode, existing } from './costly-node.ts'
 
 /** Just below the limit of both servers. */
@@ -90,7 +92,7 @@ export function costlyHttp(): CostlyInput[] {
   const pipelined = ['livez', 'readyz', 'readyz?rolling', 'metrics', ''].map(
     (path): CostlyInput => ({
       title: `health /${path}: 5,000 requests on one connection`,
-      send: (node) => pipeline(node, path, 5000),
+      send: (node) => pipeline(node.consoleUrl + path, 5000, `${node.consoleLogin}\r\n`),
     }),
   )
   return [
@@ -98,6 +100,7 @@ export function costlyHttp(): CostlyInput[] {
     atOnce('console messages', (node) => `${node.consoleUrl}api/messages`),
     atOnce('registry POST /subjects/:subject/versions', (node) => `${node.registryUrl}/subjects/${existing}/versions`),
     ...pipelined,
+    { title: 'health /readyz?rolling: 1,000 requests in a cluster', send: floodRollingCheck },
   ]
 }
 
@@ -112,21 +115,28 @@ async function call(node: CostlyNode, url: string, method: string, body?: string
   ok(status < 500 || status === 503, `${status} ${text.slice(0, 200)}`)
 }
 
-/** The node must not open a connection for each request. */
-async function pipeline(node: CostlyNode, path: string, count: number): Promise<void> {
-  const connectionCount = async () => {
-    const { text } = await node.call(`${node.consoleUrl}metrics`)
-    return [...text.matchAll(/^kafka_\w*connection_creation_total\S* (\d+)/gm)].reduce(
-      (sum, [, each]) => sum + Number(each),
-      0,
-    )
-  }
-  const before = await connectionCount()
-  const socket = connect({ host: '127.0.0.1', port: Number(new URL(node.consoleUrl).port) })
-  const request = (headers: string) =>
-    `GET /${path} HTTP/1.1\r\nHost: localhost\r\n${node.consoleLogin}\r\n${headers}\r\n`
+/** Sends the requests without waiting for responses, and reads all responses. */
+async function pipeline(url: string, count: number, headers = ''): Promise<void> {
+  const { port, pathname, search } = new URL(url)
+  const socket = connect({ host: '127.0.0.1', port: Number(port) })
+  const request = (more: string) => `GET ${pathname}${search} HTTP/1.1\r\nHost: localhost\r\n${headers}${more}\r\n`
   socket.write(request('').repeat(count - 1) + request('Connection: close\r\n'))
   await once(socket.resume(), 'close')
+}
+
+/** The rolling check connects to the other brokers, so this needs a second one. It must not get a connection for each request. */
+async function floodRollingCheck({ command }: CostlyNode): Promise<void> {
+  const ports = await freePorts(2)
+  const forNode = (id: number) => ({ config: { 'http.port': ports[id - 1]! } })
+  const options = { nodeCount: 2, nodeOptions: command.slice(0, -1), main: command.at(-1), forNode }
+  await using _cluster = await ClusterProcesses.start(options)
+  const connectionCount = async () => {
+    const text = await (await fetch(`http://127.0.0.1:${ports[1]}/metrics`)).text()
+    const series = [...text.matchAll(/^kafka_\w*connection_creation_total\S* (\d+)/gm)]
+    return series.reduce((sum, [, each]) => sum + Number(each), 0)
+  }
+  const before = await connectionCount()
+  await pipeline(`http://127.0.0.1:${ports[0]}/readyz?rolling`, 1000)
   const opened = (await connectionCount()) - before
-  ok(opened < count / 10, `The node has opened ${opened} connections`)
+  ok(opened < 100, `The node has opened ${opened} connections`)
 }

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { connect as connectSocket } from 'node:net'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import type { Uuid } from '../../../src/base/index.ts'
 import type { KafkaClient } from '../../../src/network/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
@@ -43,8 +44,8 @@ export class CostlyNode implements AsyncDisposable {
   /** The header line with the console's password. */
   readonly consoleLogin = `Authorization: Bearer ${password}`
   readonly registryUrl: string
-  /** For the commands that work on this node. */
-  readonly command: { readonly args: readonly string[]; readonly env: Record<string, string> }
+  /** The arguments of Node that run a command with the same heap and the same code. */
+  readonly command: readonly string[]
   client!: KafkaClient
   topicId!: Uuid
   readonly #temporary: AsyncDisposable
@@ -72,16 +73,17 @@ export class CostlyNode implements AsyncDisposable {
     this.consoleUrl = `http://127.0.0.1:${httpPort}/`
     this.registryUrl = `http://127.0.0.1:${registryPort}`
     // A fix can be taken only out of the sources, and not out of the bundle that other tests run.
-    const hook = withoutFix === undefined ? [] : [`--import=${join(root, 'test/simulation/without-fix.ts')}`]
+    const hook =
+      withoutFix === undefined
+        ? []
+        : [`--import=${pathToFileURL(join(root, 'test/simulation/without-fix.ts'))}?fix=${withoutFix}`]
     const main = withoutFix === undefined ? undefined : join(root, 'src/cli/main.ts')
     const nodeOptions = [`--max-old-space-size=${heapMb}`, ...hook]
-    const env = withoutFix === undefined ? {} : { ROOKERY_WITHOUT_FIX: withoutFix }
-    this.command = { args: [...nodeOptions, main ?? rookeryMain], env }
+    this.command = [...nodeOptions, main ?? rookeryMain]
     const internalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
     this.process = new BrokerProcess({
       folder: join(this.folder, 'data'),
       main,
-      env,
       nodeOptions: [...nodeOptions, ...heapProbeOptions],
       config: {
         ...stateSettings,

@@ -3,6 +3,7 @@
  * the limits in several ways, while all other fields have the usual values of `simulation/boundaries/`. So a new API, or a new
  * list in an old one, is covered without a change here.
  */
+
 import type { ServedApi } from '../../../src/api/api.ts'
 import { auditRules } from '../../../src/api/audit/rules.ts'
 import { nodeApis } from '../../../src/api/index.ts'
@@ -13,7 +14,8 @@ import { inRange } from '../../../src/protocol/encoding/versions.ts'
 import { apis, encodeRequest, maxStringBytes } from '../../../src/protocol/index.ts'
 import { batchOf, nameFields, usualValues } from '../../simulation/boundaries/conversations.ts'
 import { type Known, requestOf } from '../../simulation/boundaries/requests.ts'
-import { range } from '../../support/clients/state-makers.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
+import { commit, range } from '../../support/clients/state-makers.ts'
 import { type CostlyInput, type CostlyNode, existing } from './costly-node.ts'
 
 /** Below the default of socket.request.max.bytes. */
@@ -122,6 +124,28 @@ export function otherCostlyRequests(): CostlyInput[] {
     together('Fetch', ['topics', 'partitions'], 6),
     together('ListOffsets', ['topics', 'partitions'], 6),
     together('DescribeGroups', ['groups'], 6),
+    {
+      title: 'Fetch: twelve idle polls of 10,000 partitions, beside another large request',
+      async send(node) {
+        const clients = await Promise.all(range(12).map(() => connect(node.process.bootstrapServers, 0x7fff_ffff)))
+        const partitions = range(10_000).map(() => ({ partition: 1, fetchOffset: 0, partitionMaxBytes: 1000 }))
+        const poll = { maxWaitMs: 600_000, minBytes: 2, topics: [{ topic: existing, partitions }] }
+        // None would return in ten minutes if all could keep their heap.
+        await Promise.any(clients.map((client) => client.request(apis.Fetch, 12, poll)))
+        await node.client.request(apis.DescribeGroups, 5, { groups: range(10_000).map(String) })
+        for (const client of clients) client.close()
+      },
+    },
+    {
+      title: 'OffsetFetch: all offsets of a full node, on 4 connections at once',
+      spoilsNode: true,
+      async send(node) {
+        const groups = range(300).map((id) => ({ groupId: `full-${id}`, topics: null }))
+        for (const { groupId } of groups) await commit(node.client, groupId, 100, '€'.padEnd(4000, 'm'))
+        const frame = encodeRequest(apis.OffsetFetch.request, 8, { correlationId: 1, clientId: 'costly' }, { groups })
+        await Promise.all(range(4).map(() => send(node, frame)))
+      },
+    },
     listTransactions('the largest pattern', '(.?){999}'),
     listTransactions('a short pattern with a huge program', '(.?){999}'.repeat(100)),
     {

@@ -64,7 +64,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
       { file: 'src/http/health.ts', text: "check === 'rolling'", without: 'false' },
       { file: 'src/http/http-listener.ts', text: 'maxUnansweredRequests = 32', without: 'maxUnansweredRequests = 1e9' },
     ],
-    inputs: ['health /readyz?rolling: 5,000 requests on one connection'],
+    inputs: ['health /readyz?rolling: 1,000 requests in a cluster'],
     failure: /has opened \d+ connections/,
   },
 }

@@ -24,9 +24,7 @@ test('a record with 1,000 headers is stored, fetched, shown and printed whole', 
   )
   expect(JSON.parse(shown.text)).toMatchObject({ headers: texts, isCut: false })
   const args = ['consume', 'orders-1', '--exit', '--json', '-b', node.process.bootstrapServers]
-  expect(JSON.parse((await runProgram(process.execPath, [...node.command.args, ...args])).stdout).headers).toEqual(
-    texts,
-  )
+  expect(JSON.parse((await runProgram(process.execPath, [...node.command, ...args])).stdout).headers).toEqual(texts)
 })
 
 test('a request with 10,000 partitions is answered for each', { tags: ['long'], timeout: 600_000 }, async () => {

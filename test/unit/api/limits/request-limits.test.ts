@@ -1,18 +1,46 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { LargeRequests } from '../../../../src/api/limits/request-limits.ts'
 import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
+import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { harness } from '../harness.ts'
 
+function largeRequests() {
+  const time = new ManualTime()
+  const onStuck = vi.fn()
+  return {
+    time,
+    onStuck,
+    requests: new LargeRequests({ threadBytes: 800, processBytes: 800, totalBytes: 800 }, time, onStuck),
+  }
+}
+
 test('large requests wait in order for the heap, and a huge one does not hold them up', async () => {
-  const requests = new LargeRequests({ threadBytes: 800, processBytes: 800, totalBytes: 800 })
-  expect([requests.take(1000), requests.take(100), requests.take(90)]).toEqual([undefined, undefined, undefined])
+  const { requests } = largeRequests()
+  const running = [1000, 100, 90].map((bytes) => requests.take(bytes))
+  expect(running.map(({ room }) => room)).toEqual([undefined, undefined, undefined])
   const begun: number[] = []
-  const waits = [50, 5, 500].map((bytes) => requests.take(bytes)!.then(() => begun.push(bytes)))
-  requests.release(100)
+  const waits = [50, 5, 500].map((bytes) => requests.take(bytes).room!.then(() => begun.push(bytes)))
+  running[1]!.release()
   await Promise.all(waits.slice(0, 2))
   expect(begun).toEqual([50, 5])
-  requests.release(1000)
+  running[0]!.release()
   await waits[2]
+})
+
+test('only the first half of the heap for large requests may be held by long polls', () => {
+  const { requests } = largeRequests()
+  expect([60, 40, 10, 1000].map((bytes) => requests.take(bytes).maxPollMs)).toEqual([Infinity, Infinity, 500, 500])
+})
+
+test('large requests that never end stop holding up the others, with a warning', async () => {
+  const { requests, time, onStuck } = largeRequests()
+  const stuck = requests.take(1000)
+  const waiting = requests.take(1000)
+  time.advance(10_000)
+  await waiting.room
+  expect(onStuck).toHaveBeenCalledExactlyOnceWith(1)
+  stuck.release()
+  expect(requests.take(1000).room).toBeDefined()
 })
 
 test('a response beyond the limit becomes an error that names the limit', async () => {
