@@ -2,9 +2,9 @@
  * Runs the coordinators of one internal topic on this broker: a state machine for each partition that the broker leads. Groups,
  * transactions and share state all use it, so their machines only decide, and never wait or write.
  *
- * A machine's state is the replay of its partition's log. A decision's records are applied to that state as soon as they are
- * appended, before the followers have them. Waiting for each commit before the next decision would be simpler, but all groups
- * of a partition would then share one write for each round of replication.
+ * A machine's stored state is the replay of its partition's log. A decision's records are applied to that state as soon as they
+ * are appended, before the followers have them. Waiting for each commit before the next decision would be simpler, but all
+ * groups of a partition would then share one write for each round of replication.
  *
  * The price is that the state may hold records that are lost later. So answers wait:
  *
@@ -14,9 +14,10 @@
  * - An answer without a write of its own also needs a proof that this broker still leads (`leadership-proofs.ts`), unless the
  *   caller says that it `mayBeStale`.
  *
- * If an appended record turns out to be lost, the state no longer matches the log. It is not patched, but dropped and loaded
- * again. A write that only takes too long stays in the state, since it may still be committed: its requests get an error that
- * clients retry.
+ * If the log refuses an append at once, its records are never applied, and the machine undoes what else it has changed. If an
+ * appended record turns out to be lost, the state no longer matches the log. It is not patched, but dropped and loaded again. A
+ * write that only takes too long stays in the state, since it may still be committed: its requests get an error that clients
+ * retry.
  *
  * A task, such as sending a transaction's markers, starts only when its records are committed. After a change of leaders, the
  * new machine derives the unfinished tasks from its state.

@@ -14,6 +14,9 @@
  * One record must not hold up the others. A record that the target refuses, or whose target partition cannot be written, is set
  * aside in memory. It is tried again when the metadata or the settings change, and a refused one also once a minute.
  *
+ * A record that repeats is followed by its next occurrence, and not by a tombstone. If the wall clock is set back, the
+ * scheduler reads its log again, to correct the due times that the wrong clock has made.
+ *
  * One loop does all the work, so no two steps overlap. Timers and new records only wake it.
  */
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'

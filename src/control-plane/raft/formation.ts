@@ -7,8 +7,9 @@
  *
  * The first voters are those of `controller.quorum.voters`. Without that setting, they are the controllers that answer at the
  * addresses of `controller.quorum.bootstrap.servers`. The one with the lowest id fixes the voters and their directory ids, once
- * it has found all of them empty and with the same settings. The others adopt its result. If the only address is the node's
- * own, it forms a quorum of one. A node need not be able to reach its own address, as behind NAT.
+ * it has found all of them empty and with the same settings. The others adopt its result. Nodes whose lists of voters differ
+ * end with an error. If the only address is the node's own, it forms a quorum of one. A node need not be able to reach its own
+ * address, as behind NAT.
  *
  * If any of those nodes belongs to a cluster already, the new node joins that cluster. It joins as a voter only if the cluster
  * lists it with its present directory, which shows that it has never voted. Any other node, such as one with a wiped disk, is
@@ -16,7 +17,7 @@
  *
  * Empty voters are still no proof of a new cluster, because a broker without a vote may have the last copy of the metadata. So
  * they first wait about a second for a call from a member of an existing cluster. A node that gets such a call never forms a
- * cluster, and neither does a node that has partitions. Such a node does not count as empty for its peers either.
+ * cluster, and neither does a node that has partitions. Neither kind of node counts as empty for its peers.
  */
 import { addressText, suggested, type Uuid, unlessAborted } from '../../base/index.ts'
 import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'

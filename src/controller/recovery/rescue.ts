@@ -4,16 +4,18 @@
  *
  * Starting from the survivor's metadata as it is would lose records. Say that the ISR of a partition is {1, 2, 3}, and only
  * broker 1 has survived. An empty replacement of broker 2 would still be in the ISR. It could be elected, and broker 1 would
- * then cut its log to match. So the lost brokers leave every ISR, and all brokers are fenced until they register again.
+ * then cut its log to match. So a lost broker no longer counts as in sync where another replica survives, and all brokers are
+ * fenced until they register again.
  *
  * The survivor may also have missed the last changes. The lost controller may have given out leader epochs and producer ids
  * that it has never heard of, and logs or clients may still carry those. So the counters skip far ahead, and no number is used
  * twice.
  *
  * A rescue elects nobody: it only writes the ISR, from which `election-table.ts` elects once the brokers register. It cannot
- * compare the logs, because it runs on a stopped node, where no broker reports them. If no replica survives that the metadata
- * trusts, the rescue's plan lists the partition as behind. A single survivor then becomes the ISR. With several, none is
- * trusted, so that the election compares their logs. That needs `electsByLength`. Without it, the first survivor leads.
+ * compare the logs, because it runs on a stopped node, where no broker reports them. If no member of the ISR or of the eligible
+ * leader replicas survives, the rescue's plan lists the partition as behind. A single survivor then becomes the ISR. With
+ * several, none is trusted, so that the election compares their logs. If a broker is too old to report its logs for that
+ * comparison, the first survivor leads.
  */
 import type { BrokerId, PartitionEpoch } from '../../base/index.ts'
 import {

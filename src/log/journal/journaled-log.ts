@@ -14,6 +14,9 @@
  * sync the segment directly. In return, a replay never has to create a file: if a segment is missing, it was deleted on
  * purpose.
  *
+ * All that is for logs whose acknowledgements wait for a sync. For the others, an entry saves only a write. They use the
+ * journal for small appends, and only when at least four logs share the commit.
+ *
  * Any other change of the files, such as a truncation or a compaction, must run inside `fenced`, or a replay could undo it.
  */
 import { assert, type Offset } from '../../base/index.ts'

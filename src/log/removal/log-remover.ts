@@ -1,12 +1,11 @@
 /**
  * Removes records from an open log, in an order that is safe if the node crashes at any step. It owns the log start offset.
  *
- * A start compares the segments with the stored log start and recovery point, and takes missing records for damage. So a
- * removal must never leave files that lack what the checkpoints promise. The rule is always to lower the promise first, and to
- * change the files afterwards.
+ * When a node starts, it expects every record between the stored log start and the stored recovery point, and takes missing
+ * ones for damage. So a removal always narrows that range in the checkpoints first, and changes the files afterwards.
  *
  * - Retention raises the log start from 0 to 5,000. The new start is stored first, and then the segments are removed. After a
- *   crash in between, the next start finishes the removal. In the other order, it would report offsets 0 to 4,999 as lost.
+ *   crash in between, the restarted node finishes the removal. In the other order, it would report offsets 0 to 4,999 as lost.
  * - A follower cuts its log at offset 900, with a recovery point of 1,000. The recovery point is lowered to 900 first, and the
  *   segments are then removed from the end. A crash leaves a log that is longer than wanted, but has no hole, and the follower
  *   cuts it again.
@@ -64,7 +63,7 @@ interface LogParts {
   readonly journaled: JournaledLog
 }
 
-/** Each public method asks `admit` first, and returns false if that refuses. The caller has locked the log's mutex. */
+/** No record is removed unless `admit` agrees, and a method returns false if it refuses. The caller has locked the log's mutex. */
 export class LogRemover {
   readonly #log: ShrinkingLog
   readonly #parts: LogParts

@@ -7,8 +7,9 @@
  *
  * Say that leader 1 and follower 2 have stored a record, and follower 3 has not. If follower 3 still lacks the record after
  * `maxDelayMs`, it leaves the ISR, and the write is acknowledged. That is done only while enough replicas remain:
- * `min.insync.replicas`, and a majority with the leader included. Half of the replicas, such as one of two, will do after three
- * times the delay. If instead the leader stays behind all its followers, it gives the partition up.
+ * `min.insync.replicas`, and a majority with the leader included. After three times the delay, exactly half of the replicas
+ * will do in place of a majority, such as one of two. `min.insync.replicas` always holds. If instead the leader stays behind
+ * all its followers, it gives the partition up.
  *
  * Under light load even a slow follower soon reaches the high watermark again, and would stall the next write. So it returns
  * only after a probation: it must keep up for 5 s, and for twice as long after each repeat.
@@ -30,8 +31,8 @@
  * broker.
  *
  * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event loop counts
- * as one tick. A busy disk is not a faulty one, so the delays are longer while the leader's disk is saturated. A disk that
- * stalls is still reported by its own node, as early as always.
+ * as one tick. A busy disk is not a faulty one, so the delays are longer while the leader's disk is saturated. That does not
+ * hide a disk that stalls, because each node also watches its own syncs.
  */
 import type { BrokerId, Offset } from '../../base/index.ts'
 import { Chase, type DiskUser, type LogDisk, wantedGain } from '../../log/index.ts'
