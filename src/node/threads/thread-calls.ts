@@ -150,7 +150,7 @@ export type SentFacts = Pick<
   ConnectionFacts,
   'peer' | 'remoteAddress' | 'localAddress' | 'localPort' | 'listenerName'
 > & {
-  /** The time since the connection was accepted. The threads' monotonic clocks differ. */
+  /** The time since the connection was accepted. */
   readonly ageMs: number
 }
 
