@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { appendFileSync, cpSync, existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { hasMissed, parseNote, readHistory } from '../../../src/cli/deploy/folder-history.ts'
 import { readWanted } from '../../../src/cli/deploy/wanted.ts'
 import { parseConfig } from '../../../src/config/index.ts'
 import { createRealPlatform, issueCertificate, loadTlsIdentity } from '../../../src/platform/index.ts'
@@ -286,6 +287,20 @@ test('a folder of release 0.10 gives its host the same settings, and all its pas
     warnings: [],
     admin: { formerPasswords: [expect.any(String), passwords.admin] },
   })
+})
+
+test('a folder of release 0.11 keeps its deploys and the generation of a replaced node', async () => {
+  const [cluster, fixture] = [clusterIn('0.11'), join(import.meta.dirname, '../../fixtures/init-0.11')]
+  cpSync(join(fixture, 'folder'), cluster.path(), { recursive: true })
+  const installed = (name: string) => readFileSync(join(fixture, `installed-${name}`), 'utf8')
+  expect(readWanted(cluster.path()).machines[2]).toMatchObject({ settings: installed('node.properties') })
+  const isOlder = () => hasMissed(readHistory(cluster.path()), parseNote(installed('note.json'))!)
+  expect(isOlder()).toBe(false)
+
+  expect(await cluster.init('--replace kafka-3')).toMatchObject({ code: 0 })
+  expect(cluster.read('kafka-3/node.properties')).toContain('node.generation=2')
+  rmSync(cluster.path('operator/deploys.txt'))
+  expect(isOlder()).toBe(true)
 })
 
 test('a password that was edited in cluster.json is reported until it is applied', async () => {
