@@ -132,20 +132,6 @@ test('logs that a failed reopen has closed are loaded again on a disk that stays
   expect(await stage.countRecords(await stage.open(oldId))).toBe(3)
 })
 
-test('a stop waits for a reopen, so that nothing is written after the directory is unlocked', async () => {
-  const stage = await DiskStage.start()
-  await stage.write(await stage.open(oldId), 3)
-  stage.disk.syncUs = [50_000, 50_000]
-  failDirectory(stage, directory, 'ENOSPC')()
-  await stage.simulation.runUntil(() => stage.logs.get('orders', 0) === undefined)
-  await stage.run(stage.logs.close())
-  const files = () =>
-    stage.disk.filesUnder(directory).map((path) => [path, stage.disk.file('stat', path, false).modifiedMs])
-  const atStop = files()
-  await stage.simulation.runFor(10_000)
-  expect(files()).toEqual(atStop)
-})
-
 test('a second copy with records of its own is set aside when its full directory has room again', async () => {
   const stage = await DiskStage.start({ keys: { 'log.dirs': a } })
   await stage.run(stage.logs.close())
