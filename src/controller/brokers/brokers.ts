@@ -66,7 +66,9 @@ export function registerBroker(
   if (before?.incarnationId === incarnationId) {
     const { brokerEpoch, fenced } = before
     const record = registrationRecord(image, registration, brokerEpoch, fenced)
-    const records = sameRegistration(before, record) ? [] : [record]
+    const records = sameRegistration(before, record)
+      ? []
+      : [record, ...electionsIn(image, before, registration, context.settings)]
     return { records, response: { ok: true, brokerEpoch } }
   }
   if (before !== undefined && !before.fenced && context.registeredRunIsAlive) {
@@ -97,6 +99,25 @@ export function registerBroker(
     ],
     response: { ok: true, brokerEpoch },
   }
+}
+
+/**
+ * Elects leaders for the partitions that have waited for a log directory, which a running broker now registers again. A broker
+ * that kept another directory was never fenced, so no unfencing follows that would elect them.
+ */
+function electionsIn(
+  image: MetadataImage,
+  before: BrokerImage,
+  registered: BrokerRegistration,
+  settings: ControllerSettings,
+): MetadataRecord[] {
+  if (before.fenced || registered.logDirs.every((id) => before.logDirs.includes(id))) return []
+  const rules = new PartitionRules(image, settings, { registered })
+  return [...image.topics.onBroker(before.brokerId)].flatMap((topic) =>
+    topic.partitions.flatMap((partition) =>
+      partition.leader === noLeader ? (rules.change(topic, partition, {}) ?? []) : [],
+    ),
+  )
 }
 
 /**

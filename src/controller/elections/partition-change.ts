@@ -19,6 +19,7 @@
  */
 import { type BrokerId, isTrue, zeroUuid } from '../../base/index.ts'
 import {
+  type BrokerImage,
   directoryOf,
   electsByLength,
   eligibleLeaderReplicas,
@@ -80,6 +81,8 @@ export interface Presumed {
   readonly gone?: BrokerId
   /** A broker that the current decision is about to unfence. */
   readonly active?: BrokerId
+  /** A registration that the current decision is about to store. Its log directories count as working. */
+  readonly registered?: Pick<BrokerImage, 'brokerId' | 'logDirs'>
 }
 
 /** May lead, and may join an ISR: registered, not fenced, not shutting down. */
@@ -92,6 +95,7 @@ export function isActive(image: MetadataImage, brokerId: BrokerId): boolean {
 export class PartitionRules {
   readonly #image: MetadataImage
   readonly #active: ReadonlySet<BrokerId>
+  readonly #registered: Presumed['registered']
   readonly #keepsElr: boolean
   readonly #keepsRecovery: boolean
   readonly #hasReports: boolean
@@ -105,6 +109,7 @@ export class PartitionRules {
   constructor(image: MetadataImage, settings: ControllerSettings, presumed: Presumed = {}) {
     this.#image = image
     this.#reports = presumed.reports
+    this.#registered = presumed.registered
     this.#rescue = rescueNoteOf(image)
     const { configs } = image
     const cluster = configs.of('broker', '')
@@ -197,7 +202,8 @@ export class PartitionRules {
     if (!this.#active.has(brokerId)) return false
     if (partition.directories.length === 0) return true
     const directory = directoryOf(partition, brokerId)
-    return directory === zeroUuid || this.#image.cluster.broker(brokerId)?.logDirs.includes(directory) === true
+    const broker = this.#registered?.brokerId === brokerId ? this.#registered : this.#image.cluster.broker(brokerId)
+    return directory === zeroUuid || broker?.logDirs.includes(directory) === true
   }
 
   /** True if one of the ISR members `inSync` can lead now. Only then may other replicas be dropped. */

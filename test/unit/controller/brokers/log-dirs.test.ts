@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { zeroUuid } from '../../../../src/base/index.ts'
-import { assignReplicasToDirs, handleHeartbeat } from '../../../../src/controller/index.ts'
-import { directoryOf, type MetadataImage, type MetadataRecord } from '../../../../src/metadata/index.ts'
+import { assignReplicasToDirs, handleHeartbeat, registerBroker } from '../../../../src/controller/index.ts'
+import { directoryOf, type MetadataImage, type MetadataRecord, supportedFeatures } from '../../../../src/metadata/index.ts'
 import {
   brokerEpoch,
   brokerId,
@@ -45,6 +45,16 @@ describe('a log directory that fails', () => {
     expect(orders(after, 1)).toMatchObject({ leader: 2, isr: [2], leaderEpoch: 1 })
     expect(after.cluster.broker(brokerId(1))?.logDirs).toEqual([good])
     expect(beat(after, [bad]).records).toEqual([])
+  })
+
+  test('gives its partitions their leader back when the running broker registers it again', () => {
+    const { after } = beat(cluster(ordersChange(2, { directories: [bad] })), [bad])
+    const broker = after.cluster.broker(brokerId(1))!
+    const again = { ...broker, clusterId: after.clusterId!, logDirs: [good, bad], features: supportedFeatures }
+    const context = { settings, nextIndex: after.index + 1, registeredRunIsAlive: true }
+    const { records } = registerBroker(after, { ...again, previousBrokerEpoch: null }, context)
+    expect(orders(after, 2)).toMatchObject({ leader: -1 })
+    expect(orders(step(after, records).image, 2)).toMatchObject({ leader: 1, isr: [1] })
   })
 
   test('is no place to lead from, also when nobody else can', () => {
