@@ -105,57 +105,6 @@ export const codecLibraries = wasmCodecs(() =>
   },
 }
 
-/** The requests that `rookery/client` and `rookery/queue` send. */
-const clientApis = [
-  'AddOffsetsToTxn',
-  'AddPartitionsToTxn',
-  'AlterShareGroupOffsets',
-  'ApiVersions',
-  'ConsumerGroupHeartbeat',
-  'CreateTopics',
-  'DeleteTopics',
-  'DescribeConfigs',
-  'DescribeGroups',
-  'DescribeShareGroupOffsets',
-  'DescribeTransactions',
-  'EndTxn',
-  'Fetch',
-  'FindCoordinator',
-  'Heartbeat',
-  'IncrementalAlterConfigs',
-  'InitProducerId',
-  'JoinGroup',
-  'LeaveGroup',
-  'ListGroups',
-  'ListOffsets',
-  'Metadata',
-  'OffsetCommit',
-  'OffsetFetch',
-  'Produce',
-  'SaslAuthenticate',
-  'SaslHandshake',
-  'ShareAcknowledge',
-  'ShareFetch',
-  'ShareGroupHeartbeat',
-  'SyncGroup',
-  'TxnOffsetCommit',
-  'Replicate',
-]
-
-/** `apis` is one object, so the bundler cannot drop the APIs that the client never calls. Their messages take 90 kB of the small package. */
-const onlyClientApis: Plugin = {
-  name: 'only-client-apis',
-  transform(code, id) {
-    if (!/protocol[\\/]apis\.ts$/.test(id)) return null
-    return code.replace(/^\s+(\w+): api\([^)]*\),?$/gm, (row, name) => (clientApis.includes(name) ? row : ''))
-  },
-  renderChunk(code) {
-    for (const [, name = ''] of code.matchAll(/\b(?:apis|ownApis)\.([A-Z]\w+)/g))
-      if (!clientApis.includes(name)) this.error(`The client calls ${name}: add it to clientApis in rolldown.config.ts`)
-    return null
-  },
-}
-
 /** An ES module that imports node:util runs all its lazy getters, which load worker_threads and more. That takes 2 to 4 ms. */
 const lazyUtil: Plugin = {
   name: 'lazy-util',
@@ -181,7 +130,7 @@ function clientBundle(format: 'esm' | 'cjs') {
     input: { client: 'src/client.ts', queue: 'src/queue.ts' },
     platform: 'node',
     external: (id) => id !== 'node:util' && external.test(id),
-    plugins: [selfContained, onlyClientApis, lazyUtil, shortMarks],
+    plugins: [selfContained, lazyUtil, shortMarks],
     treeshake: { moduleSideEffects: false },
     output: {
       dir: 'dist',
