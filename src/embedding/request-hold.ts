@@ -16,7 +16,7 @@ export class RequestHold implements Interceptor {
   readonly #next: Interceptor
   readonly #timers: Timers
   #hold: Deferred<void> | undefined
-  #jumpCount = 0
+  #lastJump: Promise<void> = Promise.resolve()
 
   constructor(next: Interceptor, timers: Timers) {
     this.#next = next
@@ -27,19 +27,23 @@ export class RequestHold implements Interceptor {
     return this.#hold !== undefined || this.#next.isActive
   }
 
-  async during(jump: Promise<void>): Promise<void> {
-    this.#jumpCount++
+  /** Jumps run in sequence, and each has its own hold. So clients are served between two jumps, however many are queued. */
+  during(jump: () => Promise<void>): Promise<void> {
+    const ended = this.#lastJump.then(() => this.#run(jump))
+    this.#lastJump = ended.catch(() => undefined)
+    return ended
+  }
+
+  async #run(jump: () => Promise<void>): Promise<void> {
     const timer = this.#timers.set(holdAfterMs, () => {
-      this.#hold ??= deferred()
+      this.#hold = deferred()
     })
     try {
-      await jump
+      await jump()
     } finally {
       timer.cancel()
-      if (--this.#jumpCount === 0) {
-        this.#hold?.resolve()
-        this.#hold = undefined
-      }
+      this.#hold?.resolve()
+      this.#hold = undefined
     }
   }
 

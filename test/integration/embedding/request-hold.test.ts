@@ -27,3 +27,21 @@ test('clock.advance ends beside clients that never pause, and they lose no recor
   await sending
   await until(() => seen.size === sentCount, 'every record is handled')
 })
+
+test('clients are served while calls of clock.advance keep overlapping', async () => {
+  await using broker = await startBroker({ clock: 'manual', topics: ['orders'] })
+  await using kafka = await connect({ bootstrapServers: broker.bootstrapServers })
+  let isAdvancing = true
+  const advanceOn = async () => {
+    while (isAdvancing) await broker.clock.advance(3600_000)
+  }
+  const advancing = Promise.all([advanceOn(), advanceOn()])
+  // The sends go on for longer than a jump may last before it holds requests.
+  let sentCount = 0
+  for (const endMs = performance.now() + 1000; performance.now() < endMs; sentCount++) {
+    const { offset } = await kafka.send('orders', { value: sentCount })
+    expect(offset).toBe(sentCount)
+  }
+  isAdvancing = false
+  await advancing
+})
