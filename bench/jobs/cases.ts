@@ -33,4 +33,9 @@ export function caseName(isQueue: boolean, nodeCount: number, load: Load): strin
 }
 
 /** The stream of a busy service, on servers that have just started. */
-export const cold = { name: `${caseName(false, 3, loads[0]!)}, first 10 s`, nodeCount: 3, load: loads[0]!, seconds: 10 }
+export const cold = {
+  name: `${kindOf(false)}: first 10 s, 3 nodes, ${loads[0]!.name}`,
+  nodeCount: 3,
+  load: loads[0]!,
+  seconds: 10,
+}

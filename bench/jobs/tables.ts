@@ -17,8 +17,18 @@ export function jobTables(rows: readonly Row[]): Table[] {
   })
 }
 
-export function publishedJobTables(rows: readonly Row[]): string {
-  const origin = `Medians of at least ${Math.min(...rows.map(({ samples }) => samples.length))} runs. ${originText(rows)}`
+/** Rows of different machines cannot be compared, so each machine has its own tables. The newest come first. */
+export function publishedJobTables(stored: readonly Row[]): string {
+  const newestFirst = stored.toSorted((left, right) => right.date.localeCompare(left.date))
+  const machines = new Set(newestFirst.map(({ machine }) => machine))
+  return [...machines].map((each) => tablesWithOrigin(stored.filter(({ machine }) => machine === each))).join('\n\n')
+}
+
+function tablesWithOrigin(rows: readonly Row[]): string {
+  const isLevel = rows.some(({ isSteady }) => isSteady !== undefined)
+  const warmUp = isLevel ? '' : ", after a fixed warm-up of a few seconds, which is less than Rookery's nodes need"
+  const runCount = Math.min(...rows.map(({ samples }) => samples.length))
+  const origin = `Medians of at least ${runCount} runs${warmUp}. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
 }
 
