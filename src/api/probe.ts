@@ -2,17 +2,17 @@ import { type ApiMessage, ErrorCode, errorName } from '../protocol/index.ts'
 import type { Counter, Metrics } from '../telemetry/index.ts'
 import type { Fields } from './access/access.ts'
 
-/** The places of the error codes in a response, or in one element of its lists. */
-interface ErrorPlaces {
+/** The fields with error codes in a response, or in one element of its lists. */
+interface ErrorFields {
   readonly codes: readonly string[]
-  readonly lists: readonly { readonly name: string; readonly places: ErrorPlaces }[]
+  readonly lists: readonly { readonly name: string; readonly errorFields: ErrorFields }[]
 }
 
 /** The error codes inside an encoded element of a response. */
 export type ErrorCounts = readonly { readonly code: number; readonly count: number }[]
 
 /** By fields and version. */
-const knownPlaces = new WeakMap<ApiMessage['fields'], ErrorPlaces[]>()
+const specialTimes = new WeakMap<ApiMessage['fields'], ErrorFields[]>()
 
 /** Counts the requests and error codes of one API, under Kafka's names. */
 export class ApiProbe {
@@ -38,7 +38,7 @@ export class ApiProbe {
   countErrors(version: number, body: Fields): void {
     // A series must exist before its first increment, or an alert on its rate misses that one.
     if (this.#errors.size === 0) this.#counterOf(ErrorCode.UNKNOWN_SERVER_ERROR)
-    visitErrors(errorPlacesOf(this.#response.fields, version), body, this.#count)
+    visitErrors(errorFieldsIn(this.#response.fields, version), body, this.#count)
   }
 
   readonly #count = (code: number, count: number): void => {
@@ -57,39 +57,39 @@ export class ApiProbe {
 
 export function errorCountsOf(fields: ApiMessage['fields'], version: number, element: Fields): ErrorCounts {
   const counts = new Map<number, number>()
-  visitErrors(errorPlacesOf(fields, version), element, (code, count) =>
+  visitErrors(errorFieldsIn(fields, version), element, (code, count) =>
     counts.set(code, (counts.get(code) ?? 0) + count),
   )
   return [...counts].map(([code, count]) => ({ code, count }))
 }
 
-function visitErrors({ codes, lists }: ErrorPlaces, body: Fields, visit: (code: number, count: number) => void): void {
+function visitErrors({ codes, lists }: ErrorFields, body: Fields, visit: (code: number, count: number) => void): void {
   if (body.errorCounts !== undefined) {
     for (const { code, count } of body.errorCounts as ErrorCounts) visit(code, count)
     return
   }
   for (const name of codes) visit((body[name] as number | undefined) ?? ErrorCode.NONE, 1)
-  for (const { name, places } of lists) {
+  for (const { name, errorFields } of lists) {
     const elements = body[name]
-    if (Array.isArray(elements)) for (const element of elements) visitErrors(places, element, visit)
+    if (Array.isArray(elements)) for (const element of elements) visitErrors(errorFields, element, visit)
   }
 }
 
-function errorPlacesOf(fields: ApiMessage['fields'], version: number): ErrorPlaces {
-  if (!knownPlaces.has(fields)) knownPlaces.set(fields, [])
-  const byVersion = knownPlaces.get(fields)!
-  byVersion[version] ??= findErrorPlaces(fields, version)
+function errorFieldsIn(fields: ApiMessage['fields'], version: number): ErrorFields {
+  if (!specialTimes.has(fields)) specialTimes.set(fields, [])
+  const byVersion = specialTimes.get(fields)!
+  byVersion[version] ??= findErrorFields(fields, version)
   return byVersion[version]
 }
 
-function findErrorPlaces(fields: ApiMessage['fields'], version: number): ErrorPlaces {
+function findErrorFields(fields: ApiMessage['fields'], version: number): ErrorFields {
   const present = Object.entries(fields).filter(
     ([, { versions }]) => versions.min <= version && version <= versions.max,
   )
   return {
     codes: present.map(([name]) => name).filter((name) => /errorCode$/i.test(name)),
     lists: present
-      .map(([name, field]) => ({ name, places: findErrorPlaces(field.fields, version) }))
-      .filter(({ places }) => places.codes.length + places.lists.length > 0),
+      .map(([name, field]) => ({ name, errorFields: findErrorFields(field.fields, version) }))
+      .filter(({ errorFields }) => errorFields.codes.length + errorFields.lists.length > 0),
   }
 }

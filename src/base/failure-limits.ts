@@ -1,6 +1,6 @@
 /**
  * The limits of failure detection, in milliseconds. They follow `broker.session.timeout.ms` (`sessionMs`), since it says
- * how much patience the operator wants. docs/internals/failover.md explains them.
+ * how long the operator is willing to wait. docs/internals/failover.md explains them.
  */
 export const failureLimits = {
   /** The least silence after which a peer is missed. TCP resends a lost packet after 200 ms, and again after 600 ms. */

@@ -101,7 +101,7 @@ export class FairQueue<Task> {
         return first
       first.#averageCost = this.#averageCost
       first.#startAt(first.#start)
-      this.#place(first, 0)
+      this.#put(first, 0)
     }
   }
 
@@ -117,7 +117,7 @@ export class FairQueue<Task> {
     const counted = this.#counted(bounded)
     this.#startAt((isWaiting ? this.#start : Math.max(this.#start, parent.#now)) + counted)
     parent.#now += counted / (parent.#waiting.length + (isWaiting ? 0 : 1))
-    if (isWaiting) parent.#place(this, this.#position)
+    if (isWaiting) parent.#put(this, this.#position)
     parent.charge(cost)
   }
 
@@ -157,17 +157,17 @@ export class FairQueue<Task> {
     if (isWaiting) {
       this.#startAt(Math.max(this.#start, parent.#now))
       this.#arrival = parent.#arrivals++
-      parent.#place(this, parent.#waiting.push(this) - 1)
+      parent.#put(this, parent.#waiting.push(this) - 1)
     } else {
       const last = parent.#waiting.pop()!
-      if (last !== this) parent.#place(last, this.#position)
+      if (last !== this) parent.#put(last, this.#position)
       this.#position = -1
     }
     parent.#updateParent()
   }
 
   /** Sifts `child` up or down from the position `from`. */
-  #place(child: FairQueue<Task>, from: number): void {
+  #put(child: FairQueue<Task>, from: number): void {
     const heap = this.#waiting
     let at = from
     while (at > 0 && child.#precedes(heap[(at - 1) >> 1]!)) at = this.#move((at - 1) >> 1, at)

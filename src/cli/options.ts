@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { isUuid, parseDelay, parseDuration, type Uuid } from '../base/index.ts'
 
 /** Help text for the syntax of `parseFroms`. */
-export const placesOption =
+export const positionsOption =
   'latest, beginning, an offset, a time (2026-01-31T12:00:00Z, or 90m for that long ago; s, m, h, d), or -N for the last N records of each partition; per partition: 0:100,1:-5'
 
 /** Help text for the syntax of `matchingTopics`. */

@@ -6,9 +6,9 @@ const lookUpMs = 2000
 
 /**
  * Connects to a bootstrap name, which may stand for several brokers. A frozen broker still accepts connections, so the
- * system never tries the name's next address. After a fault or `patienceMs` of silence, this function does.
+ * system never tries the name's next address. After a fault or `silenceMs` of silence, this function does.
  */
-export async function connectToBootstrap(options: ConnectionOptions, patienceMs: number): Promise<BrokerConnection> {
+export async function connectToBootstrap(options: ConnectionOptions, silenceMs: number): Promise<BrokerConnection> {
   const { platform, awake: { timers } = platform, signal } = options
   const attempts = new Map<string | undefined, AbortController>()
   const abortAll = () => {
@@ -25,10 +25,10 @@ export async function connectToBootstrap(options: ConnectionOptions, patienceMs:
     () => 'connected',
     () => 'failed',
   )
-  if ((await within(timers, patienceMs, settled)) === 'connected' || signal?.aborted) return await byName
+  if ((await within(timers, silenceMs, settled)) === 'connected' || signal?.aborted) return await byName
   const machines = await within(timers, lookUpMs, machinesOf(platform.network, options.host))
   if (machines === 'overdue' || !machines?.length) return await byName
-  const result = await firstAnswer(timers, [undefined, ...machines], patienceMs, (ipAddress) =>
+  const result = await firstAnswer(timers, [undefined, ...machines], silenceMs, (ipAddress) =>
     ipAddress === undefined || signal?.aborted ? byName : open(ipAddress),
   ).catch((error: unknown) => {
     abortAll()

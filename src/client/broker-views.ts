@@ -2,10 +2,10 @@
 import { addressText } from '../base/index.ts'
 import type { Timers } from '../platform/index.ts'
 import type { MetadataResponse } from '../protocol/index.ts'
-import type { Address, Informant } from './informants.ts'
+import type { Address, MetadataBroker } from './metadata-brokers.ts'
 
 /** One broker's metadata. */
-export interface BrokerView extends Informant {
+export interface BrokerView extends MetadataBroker {
   readonly metadata: MetadataResponse
   /** The broker's position in the metadata log, which ApiVersions tells as the epoch of the features. -1 if unknown. */
   readonly metadataOffset: number
@@ -24,7 +24,7 @@ interface Survey {
   readonly timers: Pick<Timers, 'set'>
   readonly addresses: readonly Address[]
   /** The wait for silent brokers. */
-  readonly patienceMs: number
+  readonly silenceMs: number
   /** The wait for silent brokers while the newest view is not confirmed. */
   readonly timeoutMs: number
   /** Undefined if the broker has no usable answer. */
@@ -36,14 +36,14 @@ export function compareViews(first: BrokerView, survey: Survey): Promise<Compari
   const { promise, resolve, reject } = Promise.withResolvers<Comparison>()
   const views = [first]
   const asked = new Set([addressText(first.address)])
-  let [pendingCount, isImpatient, isOver] = [0, false, false]
+  let [pendingCount, isOverdue, isOver] = [0, false, false]
   const check = () => {
     const answered = new Set(views.map(({ address }) => addressText(address)))
     const hasAllAnswers = ({ metadata: { brokers } }: BrokerView) =>
       brokers.length > 1 && brokers.every((broker) => answered.has(addressText(broker)))
-    if (pendingCount > 0 && !isImpatient && !views.some(hasAllAnswers)) return
+    if (pendingCount > 0 && !isOverdue && !views.some(hasAllAnswers)) return
     const comparison = compare(views)
-    if (pendingCount === 0 || hasAllAnswers(comparison.newest) || (isImpatient && comparison.isConfirmed))
+    if (pendingCount === 0 || hasAllAnswers(comparison.newest) || (isOverdue && comparison.isConfirmed))
       resolve(comparison)
   }
   const askAll = (addresses: readonly Address[]) => {
@@ -63,8 +63,8 @@ export function compareViews(first: BrokerView, survey: Survey): Promise<Compari
     askAll(view.metadata.brokers)
   }
   const timers = [
-    survey.timers.set(survey.patienceMs, () => {
-      isImpatient = true
+    survey.timers.set(survey.silenceMs, () => {
+      isOverdue = true
       check()
     }),
     survey.timers.set(survey.timeoutMs, () => resolve(compare(views))),

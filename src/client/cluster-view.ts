@@ -30,8 +30,8 @@ import {
   UnconfirmedViewError,
 } from './errors.ts'
 import { firstAnswer } from './first-answer.ts'
-import { type Address, type Informant, Informants } from './informants.ts'
 import { KnownTopics, type Origin } from './known-topics.ts'
+import { type Address, type MetadataBroker, MetadataBrokers } from './metadata-brokers.ts'
 import { SecurityError } from './security-faults.ts'
 
 /**
@@ -59,9 +59,9 @@ interface ViewHost {
 }
 
 /** Another broker is asked after this much silence. */
-export const patienceMs = 400
+export const askAnotherAfterMs = 400
 /** Listing all topics of a large cluster takes a while. */
-const listingPatienceMs = 2000
+const listingSilenceMs = 2000
 /** The least time between two checks of the broker that is asked: while all is well, and after a failure. */
 const crossCheckMs = { routine: 10_000, failure: 1000 }
 /** Transactional ids may be made up for each use. */
@@ -71,7 +71,7 @@ export class ClusterView {
   /** By node id, as the last metadata told. */
   readonly brokers = new Map<number, Address>()
   readonly topics: KnownTopics
-  readonly informants: Informants
+  readonly metadataBrokers: MetadataBrokers
   clusterId: string | null = null
   metadataAnswers = 0
   /** The broker that has named each coordinator, by kind and key. */
@@ -83,15 +83,15 @@ export class ClusterView {
   constructor(host: ViewHost) {
     this.#host = host
     this.topics = new KnownTopics(host.clock)
-    this.informants = new Informants(host.clock, host.bootstrap)
+    this.metadataBrokers = new MetadataBrokers(host.clock, host.bootstrap)
     this.#crossCheckedAtMs = host.clock.monotonic()
   }
 
   async askAny<T>(
     ask: (connection: BrokerConnection) => Promise<T>,
     silenceMs: number,
-  ): Promise<Informant & { readonly value: T }> {
-    const before = this.informants.current
+  ): Promise<MetadataBroker & { readonly value: T }> {
+    const before = this.metadataBrokers.current
     let callFault: unknown
     const askOn = async (connection: BrokerConnection) => {
       try {
@@ -107,7 +107,7 @@ export class ClusterView {
     if ('answer' in result) {
       const answer = { address: result.candidate, ...result.answer }
       // A late answer must not undo a choice that was made meanwhile.
-      if (!this.#host.isClosed() && this.informants.current === before) this.informants.onAnswer(answer)
+      if (!this.#host.isClosed() && this.metadataBrokers.current === before) this.metadataBrokers.onAnswer(answer)
       return answer
     }
     callFault ??= result.faults.find((fault) => fault instanceof SecurityError)
@@ -119,9 +119,9 @@ export class ClusterView {
   async askWilling<T extends { readonly errorCode: number } | undefined>(
     ask: (connection: BrokerConnection) => Promise<T>,
   ): Promise<{ readonly address: Address; readonly value: T }> {
-    const answer = await this.askAny(ask, patienceMs)
+    const answer = await this.askAny(ask, askAnotherAfterMs)
     if (answer.value !== undefined && answer.value.errorCode !== ErrorCode.NONE)
-      this.informants.distrust(answer.address)
+      this.metadataBrokers.distrust(answer.address)
     return answer
   }
 
@@ -140,12 +140,12 @@ export class ClusterView {
       'topic' in subject
         ? this.topics.sourceOf(subject.topic)
         : this.#coordinatorSources.get(`${subject.kind} ${subject.key}`)
-    if (source !== undefined) this.informants.distrust(source)
+    if (source !== undefined) this.metadataBrokers.distrust(source)
     this.crossCheck('failure')
   }
 
   async fetchMetadata(names: readonly string[] | null, create: boolean): Promise<MetadataResponse> {
-    const silenceMs = names === null ? listingPatienceMs : patienceMs
+    const silenceMs = names === null ? listingSilenceMs : askAnotherAfterMs
     const ask = (connection: BrokerConnection) => askMetadata(connection, names, create)
     let answer = await this.askAny(ask, silenceMs)
     if (answer.value.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) {
@@ -169,9 +169,9 @@ export class ClusterView {
   /** Turns to the broker with the newest metadata. Returns the reason if that metadata may still be old. */
   async confirm(
     names: readonly string[] | null,
-    timeoutMs = listingPatienceMs,
+    timeoutMs = listingSilenceMs,
   ): Promise<UnconfirmedViewError | undefined> {
-    const { newest, isConfirmed, silentIds } = await this.#compareViews(names, listingPatienceMs, timeoutMs)
+    const { newest, isConfirmed, silentIds } = await this.#compareViews(names, listingSilenceMs, timeoutMs)
     const { address: source, metadata } = newest
     const isFresh = this.#learn(metadata, { source, isComplete: names === null, isConfirmed })
     return isConfirmed && isFresh
@@ -180,7 +180,7 @@ export class ClusterView {
   }
 
   async learnNewest(names: readonly string[] | null): Promise<MetadataResponse> {
-    const { newest, isConfirmed } = await this.#compareViews(names, patienceMs, listingPatienceMs)
+    const { newest, isConfirmed } = await this.#compareViews(names, askAnotherAfterMs, listingSilenceMs)
     return this.#learnOrCorrect(newest.metadata, { source: newest.address, isComplete: names === null, isConfirmed })
   }
 
@@ -198,14 +198,14 @@ export class ClusterView {
     this.#crossCheckedAtMs = nowMs
     // Two take turns, so that a client of a large cluster does not connect to every broker.
     const others = this.#candidates()
-      .filter((each) => !this.informants.isDropped(each))
+      .filter((each) => !this.metadataBrokers.isDropped(each))
       .slice(1, 3)
     if (others.length === 0) return
     const check = async () => {
       const connection = await this.#host.connection(others[this.#probeCount++ % others.length]!)
       const { brokers } = await askMetadata(connection, [], false)
       if (brokers.length !== this.brokers.size || !brokers.every(({ nodeId }) => this.brokers.has(nodeId)))
-        await this.#compareViews([], listingPatienceMs)
+        await this.#compareViews([], listingSilenceMs)
     }
     check().catch(() => undefined) // the calls that need these brokers report their faults
   }
@@ -232,11 +232,11 @@ export class ClusterView {
           isListed && this.topics.hasFloatingLeaders(topic)
             ? nodeId
             : this.topics.last(topic)?.partitions[partition]?.leaderId
-        const moved = role.partitions.find((place) => (leaderOf(place) ?? nodeId) !== nodeId)
+        const moved = role.partitions.find((topicPartition) => (leaderOf(topicPartition) ?? nodeId) !== nodeId)
         if (moved !== undefined) lost = `leads ${partitionName(moved)}`
       }
       // The questions that follow go to the broker that knows of the change.
-      if (lost !== undefined && !this.#host.isClosed()) this.informants.onAnswer({ address, connection })
+      if (lost !== undefined && !this.#host.isClosed()) this.metadataBrokers.onAnswer({ address, connection })
       return lost
     } catch {
       return undefined // the pending call has its own timeout
@@ -244,21 +244,21 @@ export class ClusterView {
   }
 
   #candidates(): Address[] {
-    return this.informants.inOrder(this.brokers.values(), this.#host.reached)
+    return this.metadataBrokers.inOrder(this.brokers.values(), this.#host.reached)
   }
 
   /** Finds the broker with the newest metadata, and makes it the one that is asked. */
   async #compareViews(names: readonly string[] | null, waitMs: number, timeoutMs = waitMs): Promise<Comparison> {
     const { value: first } = await this.askAny(
       (connection) => askView(connection, names),
-      names === null ? listingPatienceMs : patienceMs,
+      names === null ? listingSilenceMs : askAnotherAfterMs,
     )
     if (this.isSoleBroker && first.metadata.brokers.length <= 1)
       return { newest: first, views: [first], silentIds: [], isConfirmed: true }
     const comparison = await compareViews(first, {
       timers: this.#host.timers,
       addresses: this.#candidates(),
-      patienceMs: waitMs,
+      silenceMs: waitMs,
       timeoutMs,
       ask: (address) =>
         this.#host
@@ -267,12 +267,12 @@ export class ClusterView {
     })
     const { newest, views } = comparison
     for (const { address } of views)
-      if (!lists(newest.metadata, address)) this.informants.distrust(address, { isDropped: true })
-    if (!this.#host.isClosed()) this.informants.trust(newest)
+      if (!lists(newest.metadata, address)) this.metadataBrokers.distrust(address, { isDropped: true })
+    if (!this.#host.isClosed()) this.metadataBrokers.trust(newest)
     return comparison
   }
 
-  /** Learns from one broker's answer, or from all brokers if it is in doubt. Returns the newest that is known. */
+  /** Learns from one broker's answer, or from all brokers if it may be outdated. Returns the newest that is known. */
   async #accept(
     source: Address,
     metadata: MetadataResponse,
@@ -281,14 +281,17 @@ export class ClusterView {
     const isComplete = names === null
     const isConfirmed = this.isSoleBroker && metadata.brokers.length <= 1
     const isComparable = !isConfirmed && metadata.errorCode === ErrorCode.NONE && metadata.clusterId === this.clusterId
-    if (isComparable && (this.informants.isDropped(source) || this.topics.isInDoubt(metadata, source, isComplete)))
+    if (
+      isComparable &&
+      (this.metadataBrokers.isDropped(source) || this.topics.needsConfirmation(metadata, source, isComplete))
+    )
       return await this.learnNewest(names)
     return this.#learnOrCorrect(metadata, { source, isComplete, isConfirmed })
   }
 
   #learnOrCorrect(metadata: MetadataResponse, origin: Origin): MetadataResponse {
     if (this.#learn(metadata, origin)) return metadata
-    this.informants.distrust(origin.source)
+    this.metadataBrokers.distrust(origin.source)
     const listed = new Map(metadata.brokers.map((broker) => [broker.nodeId, broker]))
     const brokers = [...this.brokers].map(
       ([nodeId, address]) => listed.get(nodeId) ?? { nodeId, ...address, rack: null },

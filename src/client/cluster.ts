@@ -4,7 +4,7 @@ import { type ClientPlatform, NetworkError, pause, type Time, within } from '../
 import { ErrorCode, type MetadataResponse } from '../protocol/index.ts'
 import { AwakeTime } from './awake-time.ts'
 import { connectToBootstrap } from './bootstrap.ts'
-import { ClusterView, type CoordinatorRole, patienceMs, type Role } from './cluster-view.ts'
+import { askAnotherAfterMs, ClusterView, type CoordinatorRole, type Role } from './cluster-view.ts'
 import { type BrokerCalls, BrokerConnection, type ConnectionOptions, defaultClientId } from './connection.ts'
 import {
   AdvertisedAddressError,
@@ -14,8 +14,8 @@ import {
   type UnconfirmedViewError,
   UnknownTopicError,
 } from './errors.ts'
-import type { Address } from './informants.ts'
 import type { TopicMetadata } from './known-topics.ts'
+import type { Address } from './metadata-brokers.ts'
 import { isConnectionFault, RetryState } from './retry-state.ts'
 import { SecurityError } from './security-faults.ts'
 
@@ -34,7 +34,7 @@ export interface ClusterOptions {
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   readonly clientId?: string | undefined
   /** For a service: it waits for a first broker, and for faults that a command reports at once. */
-  readonly isPatient?: boolean | undefined
+  readonly isService?: boolean | undefined
 }
 
 export type { Address, Role, TopicMetadata }
@@ -61,12 +61,12 @@ const minAttemptMs = 5000
  */
 export class Cluster {
   readonly platform: ClusterOptions['platform']
-  /** The time of all timeouts and retries. With `isPatient` it leaves out the application's own blocking. */
+  /** The time of all timeouts and retries. With `isService` it leaves out the application's own blocking. */
   readonly awake: Time
   readonly timeoutMs: number
   /** One attempt gets a third of the time, so that a connection that has broken silently leaves time for a retry. */
   readonly attemptMs: number
-  readonly isPatient: boolean
+  readonly isService: boolean
   readonly clientId: string
   /** As Fetch and ListOffsets number it: 1 is `read_committed`. */
   readonly isolationLevel: 0 | 1
@@ -91,11 +91,11 @@ export class Cluster {
   #waits = true
   #isClosed = false
 
-  /** Throws `ClusterUnreachableError` when no broker answers: at once, or with `isPatient` after `timeoutMs`. */
+  /** Throws `ClusterUnreachableError` when no broker answers: at once, or with `isService` after `timeoutMs`. */
   static async connect(options: ClusterOptions, signal?: AbortSignal): Promise<Cluster> {
     const cluster = new Cluster(options)
     try {
-      const reaching: Promise<unknown> = cluster.isPatient ? cluster.#reach() : cluster.any()
+      const reaching: Promise<unknown> = cluster.isService ? cluster.#reach() : cluster.any()
       await (signal === undefined ? reaching : unlessAborted(reaching, signal))
       return cluster
     } catch (error) {
@@ -108,9 +108,9 @@ export class Cluster {
     this.#options = options
     this.clientId = options.clientId ?? defaultClientId
     this.platform = options.platform
-    this.isPatient = options.isPatient === true
+    this.isService = options.isService === true
     const tickMs = Math.min(250, Math.max(10, options.timeoutMs / 10))
-    this.awake = this.isPatient ? new AwakeTime(options.platform, tickMs) : options.platform
+    this.awake = this.isService ? new AwakeTime(options.platform, tickMs) : options.platform
     this.#overridesFor = options.overridesFor
     this.timeoutMs = options.timeoutMs
     this.attemptMs = Math.min(this.timeoutMs, Math.max(minAttemptMs, Math.ceil(this.timeoutMs / 3)))
@@ -136,7 +136,7 @@ export class Cluster {
   sibling(timeoutMs = this.timeoutMs, clientId = this.clientId): Cluster {
     const sibling = new Cluster({ ...this.#options, timeoutMs, clientId })
     for (const [nodeId, address] of this.#view.brokers) sibling.#view.brokers.set(nodeId, address)
-    sibling.#view.informants.inherit(this.#view.informants)
+    sibling.#view.metadataBrokers.inherit(this.#view.metadataBrokers)
     return sibling
   }
 
@@ -152,13 +152,13 @@ export class Cluster {
 
   /** A connection to any broker. */
   async any(): Promise<BrokerConnection> {
-    const { current } = this.#view.informants
+    const { current } = this.#view.metadataBrokers
     if (current?.connection.isOpen === true) return current.connection
     return await this.askAny(async (connection) => connection)
   }
 
   /** Runs `ask` on any broker, and on further ones while it gets no answer. So `ask` must be harmless to repeat. */
-  async askAny<T>(ask: (connection: BrokerConnection) => Promise<T>, silenceMs = patienceMs): Promise<T> {
+  async askAny<T>(ask: (connection: BrokerConnection) => Promise<T>, silenceMs = askAnotherAfterMs): Promise<T> {
     return (await this.#view.askAny(ask, silenceMs)).value
   }
 
@@ -175,7 +175,7 @@ export class Cluster {
     if (!this.#view.brokers.has(controllerId)) return await this.any()
     try {
       // A command does not repeat a change, so it gives up early only while it has sent nothing.
-      return await (this.isPatient ? this.watched(controllerId) : this.whileListed(controllerId))
+      return await (this.isService ? this.watched(controllerId) : this.whileListed(controllerId))
     } catch (error) {
       // The controller has just gone down, and the metadata is stale.
       if (!isConnectionFault(error)) throw error
@@ -190,7 +190,7 @@ export class Cluster {
   async forChange(): Promise<BrokerCalls> {
     const newest = () => this.#view.learnNewest([]).then(() => this.any())
     // A command does not repeat a change, so it looks for a broker with the newest metadata before it sends one.
-    if (!this.isPatient) return await newest()
+    if (!this.isService) return await newest()
     await this.refresh([])
     const asked = addressText((await this.any()).address)
     const [nodeId] = [...this.#view.brokers].find(([, address]) => addressText(address) === asked) ?? []
@@ -331,8 +331,8 @@ export class Cluster {
    */
   async confirmView(names: readonly string[] | null = null): Promise<void> {
     await this.retrying(async () => {
-      const doubt = await this.#view.confirm(names, this.attemptMs)
-      if (doubt !== undefined) throw doubt
+      const unconfirmed = await this.#view.confirm(names, this.attemptMs)
+      if (unconfirmed !== undefined) throw unconfirmed
     })
   }
 
@@ -368,7 +368,7 @@ export class Cluster {
           if (address !== undefined) this.#dropLinks(address)
         })
       }
-      let timer = timers.set(expectedMs + patienceMs, probe)
+      let timer = timers.set(expectedMs + askAnotherAfterMs, probe)
       const settle = () => {
         isSettled = true
         timer.cancel()
@@ -399,7 +399,7 @@ export class Cluster {
     return new RetryState({
       clock: this.awake.clock,
       timers: this.awake.timers,
-      isPatient: this.isPatient,
+      isService: this.isService,
       timeoutMs: this.timeoutMs,
       told: this.#told,
       givenUp: this.#givenUp,
@@ -443,7 +443,7 @@ export class Cluster {
   /** Also stops pending calls from retrying or connecting, which would keep the command from ending. */
   close(): void {
     this.#isClosed = true
-    this.#view.informants.current = undefined
+    this.#view.metadataBrokers.current = undefined
     this.stopWaiting()
     for (const { connection, abort } of this.#links.values()) {
       if (connection === undefined) abort.abort()
@@ -498,7 +498,7 @@ export class Cluster {
   #retire(connection: BrokerConnection): void {
     for (const [key, link] of this.#links) if (link.connection === connection) this.#links.delete(key)
     for (const each of this.#retired) if (!each.isOpen) this.#retired.delete(each)
-    if (this.#view.informants.current?.connection === connection) this.#view.informants.current = undefined
+    if (this.#view.metadataBrokers.current?.connection === connection) this.#view.metadataBrokers.current = undefined
     this.#retired.add(connection)
     connection.closeWhenIdle()
   }
@@ -575,10 +575,10 @@ export class Cluster {
   async #connect(address: Address, signal: AbortSignal): Promise<BrokerConnection> {
     if (this.#isClosed) throw new ClusterUnreachableError('The client is closed', { retriable: false })
     const key = addressText(address)
-    const isBrief = this.isPatient && this.#reached.size > 0 && !this.#slow.has(key)
+    const isBrief = this.isService && this.#reached.size > 0 && !this.#slow.has(key)
     const mayBeSeveral = this.platform.network.addressesOf && this.#addresses.some((each) => addressText(each) === key)
     const connect = (options: ConnectionOptions) =>
-      mayBeSeveral ? connectToBootstrap(options, patienceMs) : BrokerConnection.connect(options)
+      mayBeSeveral ? connectToBootstrap(options, askAnotherAfterMs) : BrokerConnection.connect(options)
     const connection = await connect({
       signal,
       ...address,
@@ -587,13 +587,13 @@ export class Cluster {
       platform: this.platform,
       awake: this.awake,
       // A command may hold idle connections while it waits for a broker that hangs.
-      onSilent: this.isPatient ? (silenceMs) => this.#onSilent(silenceMs) : undefined,
+      onSilent: this.isService ? (silenceMs) => this.#onSilent(silenceMs) : undefined,
       timeoutMs: this.timeoutMs,
       ...(isBrief && { connectTimeoutMs: this.attemptMs }),
       ...this.#overridesFor?.(address),
     }).catch((error: unknown) => {
       if (isTimeout(error)) this.#slow.add(key)
-      if (error instanceof SecurityError && this.isPatient) {
+      if (error instanceof SecurityError && this.isService) {
         // Settings that have worked are not wrong. A broker may not have loaded its users yet, or the token service is down.
         error.mayPass ||= error.step === 'login' ? this.#reached.size > 0 : this.#reached.has(key)
       }

@@ -9,17 +9,19 @@ import { expectNoError } from './errors.ts'
  */
 export async function appendIfEndsAt(
   cluster: Cluster,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   expectedEndOffset: number,
   records: Buffer,
 ): Promise<{ readonly ok: true } | { readonly ok: false; readonly logEndOffset: number }> {
-  const connection = await cluster.leaderOf(place.topic, place.partition)
-  const topicData = [{ name: place.topic, partitionData: [{ index: place.partition, records, expectedEndOffset }] }]
+  const connection = await cluster.leaderOf(topicPartition.topic, topicPartition.partition)
+  const topicData = [
+    { name: topicPartition.topic, partitionData: [{ index: topicPartition.partition, records, expectedEndOffset }] },
+  ]
   // The broker's wait ends first, so that a slow follower does not cost the connection.
   const timeoutMs = Math.floor(cluster.timeoutMs * 0.8)
   const { responses } = await connection.call(apis.Produce, { acks: -1, timeoutMs, topicData })
   const response = responses[0]?.partitionResponses[0]
   if (response?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return { ok: false, logEndOffset: response.baseOffset }
-  expectNoError(`Records to ${partitionName(place)}`, response?.errorCode ?? -1, response?.errorMessage)
+  expectNoError(`Records to ${partitionName(topicPartition)}`, response?.errorCode ?? -1, response?.errorMessage)
   return { ok: true }
 }

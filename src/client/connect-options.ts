@@ -27,7 +27,7 @@ export async function connectCluster(
       bootstrapServers: [options.bootstrapServers].flat().join(','),
       timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
       isolation: 'read_committed',
-      isPatient: true,
+      isService: true,
       clientId: options.clientId ?? defaultClientId,
       security: await securityOf(options, platform),
     },

@@ -14,14 +14,14 @@ export interface FetcherHandlers {
    */
   onRecords(records: readonly FetchedRecord[]): Promise<number>
   /** The offset that was to be read is gone, or never was; reading goes on at `resumeOffset`. */
-  onOutOfRange(place: TopicPartition, fetchOffset: number, resumeOffset: number): void
+  onOutOfRange(topicPartition: TopicPartition, fetchOffset: number, resumeOffset: number): void
   /** Set by a caller that shares its event loop. Records are then decoded and handed over a few at a time. */
   readonly slicing?: Slicing
 }
 
 interface Slicing {
   /** Undefined leaves the batch out. */
-  unpack(batch: BatchView, place: TopicPartition): Promise<Buffer | undefined>
+  unpack(batch: BatchView, topicPartition: TopicPartition): Promise<Buffer | undefined>
   /** Awaited after each slice. */
   pause(): Promise<void>
 }
@@ -148,10 +148,11 @@ export class Fetcher {
 /** A tool reports a lost position, and goes on at the first record that it may have missed. */
 export async function resumeOffset(
   cluster: Cluster,
-  { place, offset, divergesAt }: LostPositionError,
+  { topicPartition, offset, divergesAt }: LostPositionError,
   handlers: Pick<FetcherHandlers, 'onOutOfRange'>,
 ): Promise<number> {
-  const next = divergesAt ?? (await listOffsets(cluster, [place], earliest)).get(partitionName(place)) ?? 0
-  handlers.onOutOfRange(place, Math.max(0, offset), next)
+  const next =
+    divergesAt ?? (await listOffsets(cluster, [topicPartition], earliest)).get(partitionName(topicPartition)) ?? 0
+  handlers.onOutOfRange(topicPartition, Math.max(0, offset), next)
   return next
 }

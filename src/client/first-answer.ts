@@ -3,13 +3,13 @@ import { type ConnectionFault, isConnectionFault } from './retry-state.ts'
 
 /**
  * Asks the candidates in order, and resolves with the first answer. The next candidate is asked when one has a connection
- * fault or has been silent for `patienceMs`, so a dead machine does not cost a timeout. Any other error is thrown, once
+ * fault or has been silent for `silenceMs`, so a dead machine does not cost a timeout. Any other error is thrown, once
  * the candidates before it have failed too: a slow broker may still answer.
  */
 export function firstAnswer<Candidate, Answer>(
   timers: Timers,
   candidates: readonly Candidate[],
-  patienceMs: number,
+  silenceMs: number,
   ask: (candidate: Candidate) => Promise<Answer>,
 ): Promise<{ readonly candidate: Candidate; readonly answer: Answer } | { readonly faults: ConnectionFault[] }> {
   return new Promise((resolve, reject) => {
@@ -34,7 +34,7 @@ export function firstAnswer<Candidate, Answer>(
       if (askedCount === candidates.length) return
       const index = askedCount++
       const candidate = candidates[index]!
-      if (askedCount < candidates.length) timer = timers.set(patienceMs, askNext)
+      if (askedCount < candidates.length) timer = timers.set(silenceMs, askNext)
       ask(candidate).then(
         (answer) => {
           stopAsking()

@@ -83,11 +83,11 @@ export class GroupReader {
         onFailure: () => undefined,
         giveUp: (_attempt, error) => Promise.reject(error),
       },
-      rangesOf: async (places) => {
+      rangesOf: async (topicPartitions) => {
         onAssigned?.()
-        return (await startingOffsets(cluster, places, from)).map(({ nextOffset, endOffset }, i) => ({
+        return (await startingOffsets(cluster, topicPartitions, from)).map(({ nextOffset, endOffset }, i) => ({
           // Offsets that were copied from another cluster may have its leader epochs.
-          start: positionAt(places[i]!.committed?.offset ?? nextOffset),
+          start: positionAt(topicPartitions[i]!.committed?.offset ?? nextOffset),
           ...(untilEnd && { endOffset }),
         }))
       },

@@ -3,7 +3,7 @@
  *
  *   cluster.ts     `Cluster` holds the connections and retries; the producer and the consumers use it
  *                  first-answer.ts asks a second broker when one is silent; known-topics.ts caches the metadata
- *                  cluster-view.ts asks for metadata: informants.ts chooses the broker, and broker-views.ts compares all
+ *                  cluster-view.ts asks for metadata: metadata-brokers.ts chooses the broker, and broker-views.ts compares all
  *                  awake-time.ts and silence.ts keep blocking, quotas and slow links out of the timeouts
  *   connect-options.ts, option-checks.ts, client-error.ts   options and errors of `rookery/client` and the queue
  *   admin/         functions that describe or change a cluster, one subject a file. Their results are the JSON that
@@ -139,12 +139,12 @@ export {
   type TransactionDescription,
 } from './admin/transactions.ts'
 export {
-  type AilingPartition,
   type Cause,
   causesOf,
   downVoterCause,
   type Fault,
   offlineTopics,
+  type UnhealthyPartition,
   unreadableAdvice,
 } from './admin/trouble.ts'
 export { deleteCredential, deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
@@ -236,7 +236,7 @@ export {
   missingText,
   parseFrom,
   parseFroms,
-  placesAllowed,
+  positionsAllowed,
   type Range,
   rangesFromEnd,
   startingOffsets,

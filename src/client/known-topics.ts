@@ -1,7 +1,7 @@
 import { addressText, type Uuid, zeroUuid } from '../base/index.ts'
 import type { Clock } from '../platform/index.ts'
 import { ErrorCode, type MetadataResponse } from '../protocol/index.ts'
-import type { Address } from './informants.ts'
+import type { Address } from './metadata-brokers.ts'
 
 export interface TopicMetadata {
   readonly name: string
@@ -100,7 +100,7 @@ export class KnownTopics {
    * True if one broker's word is not enough for this answer. Topic ids have no order, so a broker that differs from another
    * about a topic's id or existence may be ahead or behind. And epochs that stay older may mean that the cluster went back.
    */
-  isInDoubt({ topics }: MetadataResponse, source: Address, isComplete: boolean): boolean {
+  needsConfirmation({ topics }: MetadataResponse, source: Address, isComplete: boolean): boolean {
     const told = new Map(topics.map((topic) => [topic.name ?? '', topic]))
     return [...(isComplete ? this.#entries : told).keys()].some((name) => {
       const entry = this.#entries.get(name)

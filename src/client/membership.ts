@@ -113,9 +113,9 @@ async function describeNew(
   const { groupState: state, assignorName: assignor, groupEpoch, assignmentEpoch } = group
   const members = group.members.map((member: AssignedMember) => ({
     ...identityOf(member),
-    partitions: placesOf(member.assignment),
+    partitions: topicPartitionsOf(member.assignment),
     memberEpoch: member.memberEpoch,
-    targetPartitions: member.targetAssignment === undefined ? null : placesOf(member.targetAssignment),
+    targetPartitions: member.targetAssignment === undefined ? null : topicPartitionsOf(member.targetAssignment),
     holdsUpRebalance: state !== 'Stable' && member.memberEpoch < assignmentEpoch,
     isClassic: member.memberType === classicMemberType,
   }))
@@ -136,7 +136,7 @@ function identityOf({ memberId, clientId, clientHost }: Record<'memberId' | 'cli
   return { memberId, clientId, host: clientHost.replace(/^\//, '') }
 }
 
-function placesOf({ topicPartitions }: Assignment): TopicPartition[] {
+function topicPartitionsOf({ topicPartitions }: Assignment): TopicPartition[] {
   return topicPartitions.flatMap(({ topicName: topic, partitions }) =>
     partitions.map((partition) => ({ topic, partition })),
   )

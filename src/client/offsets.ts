@@ -10,12 +10,12 @@ export const latest = -1n
 export const earliest = -2n
 
 /**
- * For each place the offset that `timestamp` means: `latest`, `earliest`, or of the first record at or after that many
+ * For each partition the offset that `timestamp` means: `latest`, `earliest`, or of the first record at or after that many
  * milliseconds since 1970; -1 when there is none. By `partitionName`. Asks each leader once.
  */
 export async function listOffsets(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   timestamp: bigint,
   isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, number>> {
@@ -23,7 +23,7 @@ export async function listOffsets(
     const offsets = new Map<string, number>()
     for (const [name, answer] of await askLeaders(
       cluster,
-      await groupByLeader(cluster, places),
+      await groupByLeader(cluster, topicPartitions),
       timestamp,
       isolationLevel,
     )) {
@@ -40,30 +40,30 @@ const probeMs = 2000
 /** Like `listOffsets`, but returns an offset or an error for each partition. A topic that is deleted meanwhile is left out. */
 export async function probeOffsets(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   timestamp: bigint,
   isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
   const { clock } = cluster.platform
   let startMs = clock.monotonic()
   const answers = new Map<string, OffsetAnswer>()
-  for (let left = places; left.length > 0; ) {
+  for (let left = topicPartitions; left.length > 0; ) {
     const byLeader = new Map<number, TopicPartition[]>()
-    for (const place of left) {
+    for (const topicPartition of left) {
       try {
-        const leaderId = await cluster.leaderIdOf(place.topic, place.partition)
+        const leaderId = await cluster.leaderIdOf(topicPartition.topic, topicPartition.partition)
         const led = byLeader.get(leaderId)
-        if (led === undefined) byLeader.set(leaderId, [place])
-        else led.push(place)
+        if (led === undefined) byLeader.set(leaderId, [topicPartition])
+        else led.push(topicPartition)
       } catch (error) {
-        if (error instanceof RequestRefusedError) answers.set(partitionName(place), error)
+        if (error instanceof RequestRefusedError) answers.set(partitionName(topicPartition), error)
         else if (!(error instanceof UnknownTopicError)) throw error
       }
     }
     const listedIds = [...byLeader.keys()].filter((leaderId) => cluster.addresses.has(leaderId))
     for (const [name, answer] of await askLeaders(cluster, byLeader, timestamp, isolationLevel))
       answers.set(name, answer)
-    left = left.filter((place) => mayHeal(answers.get(partitionName(place))))
+    left = left.filter((topicPartition) => mayHeal(answers.get(partitionName(topicPartition))))
     // The wait for a silent leader has used up the time, and its successor must still be asked.
     if (listedIds.some((leaderId) => !cluster.addresses.has(leaderId))) startMs = clock.monotonic()
     if (left.length === 0 || clock.monotonic() - startMs > probeMs) break
@@ -88,7 +88,7 @@ function isGone(answer: OffsetAnswer): boolean {
   return answer instanceof RequestRefusedError && answer.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
-/** One answer for each place. */
+/** One answer for each partition. */
 async function askLeaders(
   cluster: Cluster,
   byLeader: ReadonlyMap<number, readonly TopicPartition[]>,
@@ -121,9 +121,9 @@ async function askLeaders(
         }
       } catch (error) {
         if (!isConnectionFault(error) && !(error instanceof RequestRefusedError)) throw error
-        for (const place of led) answers.set(partitionName(place), error)
+        for (const topicPartition of led) answers.set(partitionName(topicPartition), error)
       }
-      const failed = led.find((place) => mayHeal(answers.get(partitionName(place))))
+      const failed = led.find((topicPartition) => mayHeal(answers.get(partitionName(topicPartition))))
       if (failed !== undefined) cluster.distrustSourceOf(failed)
     }),
   )
@@ -132,20 +132,22 @@ async function askLeaders(
 
 export async function groupByLeader<P extends TopicPartition>(
   cluster: Cluster,
-  places: readonly P[],
+  topicPartitions: readonly P[],
 ): Promise<ReadonlyMap<number, readonly P[]>> {
   const byLeader = new Map<number, P[]>()
-  for (const place of places) {
-    const leaderId = await cluster.leaderIdOf(place.topic, place.partition)
+  for (const topicPartition of topicPartitions) {
+    const leaderId = await cluster.leaderIdOf(topicPartition.topic, topicPartition.partition)
     const led = byLeader.get(leaderId)
-    if (led === undefined) byLeader.set(leaderId, [place])
-    else led.push(place)
+    if (led === undefined) byLeader.set(leaderId, [topicPartition])
+    else led.push(topicPartition)
   }
   return byLeader
 }
 
-export function groupByTopic(places: readonly TopicPartition[]): readonly (readonly [string, readonly number[]])[] {
-  return [...Map.groupBy(places, ({ topic }) => topic)].map(([topic, each]) => [
+export function groupByTopic(
+  topicPartitions: readonly TopicPartition[],
+): readonly (readonly [string, readonly number[]])[] {
+  return [...Map.groupBy(topicPartitions, ({ topic }) => topic)].map(([topic, each]) => [
     topic,
     each.map(({ partition }) => partition),
   ])

@@ -64,21 +64,21 @@ interface RecordContent {
   readonly headers: readonly HeaderInput[]
 }
 
-/** The reverse of `recordJson`; parse with `parseExactJson`. `place` names the record in errors. Throws `UsageError`. */
-export function recordContentOf(fields: Record<string, unknown>, place: string): RecordContent {
+/** The reverse of `recordJson`; parse with `parseExactJson`. `location` names the record in errors. Throws `UsageError`. */
+export function recordContentOf(fields: Record<string, unknown>, location: string): RecordContent {
   return {
-    key: bytesOf(fields, 'key', place),
-    value: bytesOf(fields, 'value', place),
-    headers: headersOf(fields.headers, place),
+    key: bytesOf(fields, 'key', location),
+    value: bytesOf(fields, 'value', location),
+    headers: headersOf(fields.headers, location),
   }
 }
 
-function bytesOf(fields: Record<string, unknown>, name: string, place: string): Buffer | null {
+function bytesOf(fields: Record<string, unknown>, name: string, location: string): Buffer | null {
   const base64 = fields[`${name}Base64`]
   const value = fields[name]
   if (base64 !== undefined) {
     const isUsable = typeof base64 === 'string' && isBase64(base64) && value === undefined
-    if (!isUsable) throw badField(place, `${name}Base64`, `base64, without ${name}`)
+    if (!isUsable) throw badField(location, `${name}Base64`, `base64, without ${name}`)
     return Buffer.from(base64, 'base64')
   }
   return textBytes(value)
@@ -90,20 +90,20 @@ function textBytes(value: unknown): Buffer | null {
 }
 
 /** A list as `recordJson` writes it, or an object of names and texts. */
-function headersOf(value: unknown, place: string): readonly HeaderInput[] {
+function headersOf(value: unknown, location: string): readonly HeaderInput[] {
   if (value === undefined || value === null) return []
   const allowed = 'an object of strings, or a list of {"key", "value"}'
-  if (typeof plainJsonValue(value) !== 'object') throw badField(place, 'headers', allowed)
+  if (typeof plainJsonValue(value) !== 'object') throw badField(location, 'headers', allowed)
   if (!Array.isArray(value)) {
     return Object.entries(value).map(([key, each]) => ({ key, value: textBytes(each) }))
   }
   return value.map((header: unknown) => {
     const fields = (typeof header === 'object' && header !== null ? header : {}) as Record<string, unknown>
-    if (typeof fields.key !== 'string') throw badField(place, 'headers', allowed)
-    return { key: fields.key, value: bytesOf(fields, 'value', place) }
+    if (typeof fields.key !== 'string') throw badField(location, 'headers', allowed)
+    return { key: fields.key, value: bytesOf(fields, 'value', location) }
   })
 }
 
-export function badField(place: string, field: string, allowed: string): UsageError {
-  return new UsageError(`${place}: ${field}: expected ${allowed}`)
+export function badField(location: string, field: string, allowed: string): UsageError {
+  return new UsageError(`${location}: ${field}: expected ${allowed}`)
 }

@@ -37,7 +37,7 @@ export interface RetryStateOptions {
   /** A missing topic existed earlier and may be recreated. */
   readonly topicsWereThere: boolean
   /** A failed disk is waited for like any other fault, as Java's client does. */
-  readonly isPatient?: boolean
+  readonly isService?: boolean
 }
 
 /** Retry state of one operation. Call `wait` after each failure and `reset` after a success. */
@@ -99,7 +99,7 @@ export class RetryState {
     if (error instanceof RequestRefusedError) {
       if (!error.retriable) return 'final'
       if (error.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return topicExists ? 'passing' : 'short'
-      return error.errorCode === ErrorCode.KAFKA_STORAGE_ERROR && !this.#options.isPatient ? 'short' : 'passing'
+      return error.errorCode === ErrorCode.KAFKA_STORAGE_ERROR && !this.#options.isService ? 'short' : 'passing'
     }
     const isUnreachable = error instanceof ClusterUnreachableError ? error.retriable : isConnectionFault(error)
     return isUnreachable && this.#options.waits() ? 'passing' : 'final'

@@ -13,7 +13,7 @@ export type From =
   | { readonly kind: 'time'; readonly timestamp: number }
 
 /** The syntax of `parseFroms`, for messages. */
-export const placesAllowed =
+export const positionsAllowed =
   'latest, beginning, an offset, a time such as 2026-01-31T12:00:00Z or 90m (ago), -N for the last N, or one for each partition: 0:100,1:-5'
 
 /** Returns undefined for invalid text. */
@@ -28,7 +28,7 @@ export function parseFrom(text: string, nowMs: number): From | undefined {
   return Number.isNaN(timestamp) || timestamp < 0 ? undefined : { kind: 'time', timestamp }
 }
 
-/** A place for all partitions, or one for some of them: `0:100,2:beginning`. */
+/** A starting point for all partitions, or one for some of them: `0:100,2:beginning`. */
 export type Froms = { readonly all: From } | { readonly byPartition: ReadonlyMap<number, From> }
 
 /** Returns undefined for invalid text. */
@@ -88,22 +88,22 @@ function timeOf(number: number): string {
 /** Like `startingOffsets`, with a starting point for each partition. Partitions without one are left out. */
 export async function startingOffsetsEach(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   froms: Froms,
   isolationLevel = cluster.isolationLevel,
 ): Promise<Range[]> {
-  const alike = new Map<string, { readonly from: From; readonly places: TopicPartition[] }>()
-  for (const place of places) {
-    const from = fromOf(froms, place.partition)
+  const alike = new Map<string, { readonly from: From; readonly topicPartitions: TopicPartition[] }>()
+  for (const topicPartition of topicPartitions) {
+    const from = fromOf(froms, topicPartition.partition)
     if (from === undefined) continue
     const key = JSON.stringify(from)
-    const group = alike.get(key) ?? { from, places: [] }
+    const group = alike.get(key) ?? { from, topicPartitions: [] }
     alike.set(key, group)
-    group.places.push(place)
+    group.topicPartitions.push(topicPartition)
   }
   const ranges: Range[] = []
   for (const group of alike.values())
-    ranges.push(...(await startingOffsets(cluster, group.places, group.from, isolationLevel)))
+    ranges.push(...(await startingOffsets(cluster, group.topicPartitions, group.from, isolationLevel)))
   return ranges
 }
 
@@ -113,24 +113,26 @@ export interface Range extends TopicPartition {
   readonly endOffset: number
 }
 
-/** For each place the offset that `from` means now. */
+/** For each partition the offset that `from` means now. */
 export async function startingOffsets(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   from: From,
   isolationLevel = cluster.isolationLevel,
 ): Promise<Range[]> {
   const [firsts, ends] = await Promise.all([
-    listOffsets(cluster, places, earliest),
-    listOffsets(cluster, places, latest, isolationLevel),
+    listOffsets(cluster, topicPartitions, earliest),
+    listOffsets(cluster, topicPartitions, latest, isolationLevel),
   ])
   const atTime =
-    from.kind === 'time' ? await listOffsets(cluster, places, BigInt(from.timestamp), isolationLevel) : undefined
-  return places.map((place) => {
-    const firstOffset = firsts.get(partitionName(place)) ?? 0
-    const endOffset = ends.get(partitionName(place)) ?? 0
-    const found = atTime?.get(partitionName(place)) ?? -1
-    return { ...place, nextOffset: startOf(from, firstOffset, endOffset, found), endOffset }
+    from.kind === 'time'
+      ? await listOffsets(cluster, topicPartitions, BigInt(from.timestamp), isolationLevel)
+      : undefined
+  return topicPartitions.map((topicPartition) => {
+    const firstOffset = firsts.get(partitionName(topicPartition)) ?? 0
+    const endOffset = ends.get(partitionName(topicPartition)) ?? 0
+    const found = atTime?.get(partitionName(topicPartition)) ?? -1
+    return { ...topicPartition, nextOffset: startOf(from, firstOffset, endOffset, found), endOffset }
   })
 }
 

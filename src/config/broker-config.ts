@@ -178,7 +178,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     checkSchemaRegistryAccess(schemaRegistryListeners, listeners.client, clientAuthOf, findings)
     if (tls !== undefined) problems.push(...tlsProblems)
   }
-  problems.push(...contradictions.map((problem) => withPlace(problem, given)))
+  problems.push(...contradictions.map((problem) => withLocation(problem, given)))
   const size = { isAlone: runsAlone, isSingleNode: isSingleNode(given) }
   const sasl = resolveSasl(listeners, size, saslSources)
   if (zookeeper !== undefined) refuseScram(sasl, problems)
@@ -244,13 +244,13 @@ const listenerKeys: readonly AnyKey[] = [
 ]
 
 /** Adds the setting's origin to the message: `listeners=a://b (server.properties line 3): why`. */
-function withPlace(problem: ConfigProblem, settings: ReadonlyMap<string, Setting>): ConfigProblem {
+function withLocation(problem: ConfigProblem, settings: ReadonlyMap<string, Setting>): ConfigProblem {
   const { key, message } = problem
   const setting = settings.get(key ?? '')
   if (setting === undefined || setting.source === 'default') return problem
-  const place = ` (${setting.place})`
+  const location = ` (${setting.location})`
   const end = message.search(/: | contradicts | lists /) // of `key=value`
-  return { key, message: end < 0 ? message + place : message.slice(0, end) + place + message.slice(end) }
+  return { key, message: end < 0 ? message + location : message.slice(0, end) + location + message.slice(end) }
 }
 
 /** Fills placeholders in the keys that Rookery reads. Returns the problems of TLS keys, which count only if TLS is on. */
@@ -331,7 +331,7 @@ function isSingleNode(settings: ReadonlyMap<string, Setting>): boolean {
 
 function badValue(key: AnyKey, text: string | null, setting: Setting | undefined): string {
   const shown = key.sensitive ? '(hidden)' : shortened(text ?? '')
-  return `${key.name}=${shown} (${setting?.place ?? 'the default'}): ${allowedText(key, text ?? '')}`
+  return `${key.name}=${shown} (${setting?.location ?? 'the default'}): ${allowedText(key, text ?? '')}`
 }
 
 function nodeIdOf(

@@ -70,9 +70,9 @@ export function sourcesOf(given: Map<string, Setting>, input: ConfigInput, probl
 
 /** The settings under Java's keys, with their placeholders filled. */
 export function readSettings(properties: ReadonlyMap<string, string>, input: ConfigInput, problems: ConfigProblem[]) {
-  const place = input.fileName ?? 'client settings'
+  const location = input.fileName ?? 'client settings'
   const given = new Map<string, Setting>()
-  for (const [key, text] of properties) given.set(key, { key, text: text.trim(), source: 'file', place })
+  for (const [key, text] of properties) given.set(key, { key, text: text.trim(), source: 'file', location })
   const providers = new ConfigProviders(given, input)
   for (const [key, setting] of given) given.set(key, providers.resolve(setting, true, problems))
   for (const [other, key] of Object.entries(synonyms)) {
@@ -114,9 +114,9 @@ export function oneOf<Value extends string>(
   problems: ConfigProblem[],
 ): Value | undefined {
   if (setting === undefined) return undefined
-  const { key, text, place } = setting
+  const { key, text, location } = setting
   const found = allowed.find((each) => each === text.toUpperCase())
   if (found === undefined)
-    problems.push({ key, message: `${key}=${shortened(text)} (${place}): expected ${allowed.join(', ')}` })
+    problems.push({ key, message: `${key}=${shortened(text)} (${location}): expected ${allowed.join(', ')}` })
   return found
 }

@@ -14,7 +14,7 @@ export function shortened(input: string): string {
   return text.length <= 200 ? text : `${text.slice(0, 200)}...`
 }
 
-/** The settings can't be used. Names every problem at once, so that one start is enough to mend a file. */
+/** The settings can't be used. Names every problem at once, so that one start is enough to correct a file. */
 export class ConfigError extends RookeryError {
   readonly code = 'CONFIG_INVALID'
   /** At least one. */

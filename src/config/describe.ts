@@ -95,7 +95,7 @@ export function describeTopicConfig(
 
 function describeTopicDefault(key: AnyKey, config: ParsedConfig): DescribedConfig {
   const names = brokerSynonymsOf(key).map((synonym) => synonym.name)
-  const inherited = places(names, config)
+  const inherited = locations(names, config)
   const listed = names[0] === undefined ? [] : fromName(names[0], inherited)
   return describe(key, config.topicDefaultTexts.get(key.name) ?? null, inherited[0]?.source, listed, false)
 }
@@ -105,7 +105,7 @@ export function describeGroupConfig(overrides: GroupOverrides, config: ParsedCon
   return Object.values<AnyKey>(groupKeys).map((key) => {
     const property = brokerKeysOfGroupKey(key)?.inherited
     const builtIn = { name: key.name, value: key.defaultText, source: configSource.default }
-    const inherited = property === undefined ? [builtIn] : places([groupProtocolKeys[property].name], config)
+    const inherited = property === undefined ? [builtIn] : locations([groupProtocolKeys[property].name], config)
     const own = overrides.get(key.name)
     if (own === undefined) {
       return describe(key, inherited[0]?.value ?? key.defaultText, inherited[0]?.source, inherited, false)
@@ -124,7 +124,7 @@ export function describeBrokerConfig(config: ParsedConfig): readonly DescribedCo
   const described: DescribedConfig[] = []
   for (const { key, text, dynamicText, clusterDefaultText } of config.entries.values()) {
     if (key.internal && dynamicText === null && clusterDefaultText === null) continue
-    const synonyms = fromName(key.name, places(equivalentBrokerKeys(key.name), config))
+    const synonyms = fromName(key.name, locations(equivalentBrokerKeys(key.name), config))
     described.push(describe(key, text, synonyms[0]?.source, synonyms, !key.dynamic))
   }
   brokerSettings.set(config, described.sort(byName))
@@ -170,7 +170,7 @@ const layers: readonly (readonly [ConfigSource, (entry: ConfigEntry) => string |
 ]
 
 /** Every source that sets one of `names`, ordered by source and then by name. */
-function places(names: readonly string[], config: ParsedConfig): ConfigSynonym[] {
+function locations(names: readonly string[], config: ParsedConfig): ConfigSynonym[] {
   const entries = names.flatMap((name) => config.entries.get(name) ?? [])
   return layers.flatMap(([source, textOf]) =>
     entries.flatMap((entry) => {

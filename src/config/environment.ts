@@ -62,7 +62,7 @@ function readVariables(env: Environment, prefix: string): Setting[] {
     // Bitnami's image keeps the underscore in the names of these two listeners.
     const joined = spelled.replace(/(?<=^listener\.name\.sasl)\.(?=ssl\.|plaintext\.)/, '_')
     const key = prefix === 'KAFKA_CFG_' && isKafkaBrokerKey(joined) ? joined : spelled
-    const setting: Setting = { key, text, source: 'environment', place: name }
+    const setting: Setting = { key, text, source: 'environment', location: name }
     if (prefix === 'ROOKERY_') return [setting]
     if (!isBrokerSetting(key, text)) return []
     return [keysWithEscapes.test(key) ? { ...setting, text: unescapeValue(text) } : setting]
@@ -105,10 +105,10 @@ function readImageClusterId(env: Environment, warnings: string[]): Setting[] {
   const names = ['KAFKA_CFG_CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
   // Outside the image a name without a prefix may belong to any program.
   if (env[imageVariable]) names.push('CLUSTER_ID')
-  const place = names.find((name) => env[name])
-  if (place === undefined) return []
-  const text = env[place]!.trim()
-  if (clusterIdPattern.test(text)) return [{ key: 'cluster.id', text, source: 'environment', place }]
-  warnings.push(`${place}=${shortened(text)} is ignored: a cluster id has 22 characters of base64url`)
+  const location = names.find((name) => env[name])
+  if (location === undefined) return []
+  const text = env[location]!.trim()
+  if (clusterIdPattern.test(text)) return [{ key: 'cluster.id', text, source: 'environment', location }]
+  warnings.push(`${location}=${shortened(text)} is ignored: a cluster id has 22 characters of base64url`)
   return []
 }

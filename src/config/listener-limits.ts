@@ -47,7 +47,8 @@ export function readListenerLimits(
     const text = key.parse(setting.text)?.text
     if (text !== undefined)
       entries.set(key.name, { ...unsetEntry(key), text, staticText: text, source: setting.source })
-    else warnings.push(`${key.name}=${shortened(setting.text)} (${setting.place}): ${allowedText(key, setting.text)}`)
+    else
+      warnings.push(`${key.name}=${shortened(setting.text)} (${setting.location}): ${allowedText(key, setting.text)}`)
   }
   return entries
 }

@@ -30,7 +30,7 @@ export class ConfigProviders {
 
   /** The setting with its placeholders filled. A placeholder that cannot be filled stays, and is reported. */
   resolve(setting: Setting, isFreeText: boolean, problems: ConfigProblem[]): Setting {
-    const { key, place } = setting
+    const { key, location } = setting
     const pieces = setting.text.split(/(\$\{[^{}]*\})/).map((piece, index): Piece => {
       const reference = piece.slice(2, -1)
       // A password may contain any characters.
@@ -39,7 +39,7 @@ export class ConfigProviders {
         return this.#lookUp(reference)
       } catch (error) {
         const reason = shortened(messageOf(error))
-        problems.push({ key, message: `${key} (${place}): cannot resolve ${shortened(piece)}: ${reason}` })
+        problems.push({ key, message: `${key} (${location}): cannot resolve ${shortened(piece)}: ${reason}` })
         return { text: piece }
       }
     })

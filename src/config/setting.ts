@@ -10,7 +10,7 @@ export interface Setting {
   readonly text: string
   readonly source: SettingSource
   /** For messages: `server.properties line 12`, `ROOKERY_LOG_DIRS`. */
-  readonly place: string
+  readonly location: string
   /** Set if the text came from files, so that renewed certificates and their passwords can be read again. */
   readonly parts?: readonly TextPart[]
 }

@@ -33,7 +33,7 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
   const settings = new Map<string, Setting>()
   const add = (setting: Setting) => settings.set(setting.key, setting)
   for (const [key, value] of Object.entries(input.defaults ?? {})) {
-    add({ key, text: String(value), source: 'default', place: 'the defaults' })
+    add({ key, text: String(value), source: 'default', location: 'the defaults' })
   }
   readFile(input.file ?? '', input.fileName ?? 'server.properties', add, problems)
   for (const setting of readEnvironment(input.env ?? {}, warnings)) add(setting)
@@ -47,7 +47,7 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
 function readFile(text: string, fileName: string, add: (setting: Setting) => void, problems: ConfigProblem[]): void {
   try {
     for (const { line, ...property } of parseProperties(text)) {
-      add({ ...property, source: 'file', place: `${fileName} line ${line}` })
+      add({ ...property, source: 'file', location: `${fileName} line ${line}` })
     }
   } catch (error) {
     problems.push({ key: undefined, message: `${fileName} is not a valid properties file: ${messageOf(error)}` })
@@ -61,7 +61,7 @@ function readOverrides(
 ): void {
   if (!isTexts(overrides)) {
     for (const [key, value] of Object.entries(overrides)) {
-      add({ key, text: String(value), source: 'override', place: 'the overrides' })
+      add({ key, text: String(value), source: 'override', location: 'the overrides' })
     }
     return
   }
@@ -70,7 +70,7 @@ function readOverrides(
     if ('malformed' in setting) {
       problems.push({ key: undefined, message: `--override ${shortened(setting.malformed)}: expected key=value` })
     } else {
-      add({ key: setting.key, text: setting.value, source: 'override', place: '--override' })
+      add({ key: setting.key, text: setting.value, source: 'override', location: '--override' })
     }
   }
 }

@@ -103,7 +103,7 @@ export function warningsOf(values: BrokerValues, given: ReadonlyMap<string, Sett
     const setting = given.get(key)
     if (setting?.source !== 'file' || !misread.test(setting.text.trim())) continue
     const rule = 'a properties file has no quotes, no comments after a value, and needs \\\\ for a backslash'
-    warnings.push(`${key} (${setting.place}) is read as ${shortened(setting.text)}: ${rule}`)
+    warnings.push(`${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`)
   }
   return warnings
 }

@@ -134,7 +134,7 @@ export interface LocalControlPlaneOptions {
   readonly scheduleSync: (work: () => Promise<void>) => Promise<void>
   /** See `LocalQuorumOptions`. */
   readonly isBrokerApart?: boolean
-  /** Tells the peers to be patient: this node would have a control thread if its settings named them. */
+  /** Tells the peers to wait longer for it: this node would have a control thread if its settings named them. */
   readonly sharesEventLoop?: boolean
   /** All nodes of the cluster are new, so its formation need not wait for a call from an earlier one. */
   readonly isAmongNewNodes?: boolean | undefined
@@ -311,7 +311,7 @@ export class LocalControlPlane implements ControlPlane {
     })
     const { values } = this.#options.config
     const watch = peers.watchBrokers({
-      placeOf: (node, run) => brokerPlaceOf(quorum.image, node, run, values),
+      addressOf: (node, run) => brokerAddressOf(quorum.image, node, run, values),
       onConnected: (node) => quorum.onNodeConnected(node as BrokerId),
       onCrashed: (node) => quorum.onNodeCrashed(node as BrokerId),
     })
@@ -510,7 +510,7 @@ function contactsOf(peers: NodePeers): PeerContact[] {
  * The inter-broker endpoint of a broker's run. Undefined if the run is not registered or has a wildcard address. Falls
  * back to the first listener, since a controller may not know which one brokers use.
  */
-function brokerPlaceOf(
+function brokerAddressOf(
   image: MetadataImage,
   node: number,
   run: Uuid,

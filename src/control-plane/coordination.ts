@@ -54,7 +54,7 @@ export interface Coordination {
 
   /** Undefined until this run is registered. */
   readonly brokerEpoch: BrokerEpoch | undefined
-  readonly standing: Standing
+  readonly brokerState: BrokerState
   /**
    * Resolves with true once `image` has every change that the cluster had confirmed before the call. Resolves with false if no
    * controller shows that in time. Callers share an entry of the metadata log.
@@ -86,8 +86,8 @@ export interface CoordinationState {
   readonly appliedIndex: number
 }
 
-/** This broker's standing with the controller. It comes from heartbeats, so it is known even if the image is stale. */
-export interface Standing {
+/** This broker's state, as the controller last confirmed it. It comes from heartbeats, so it is known even if the image is stale. */
+export interface BrokerState {
   /** Monotonic time of the last heartbeat response with `fenced: false`. */
   readonly confirmedAtMs: number | undefined
   /** Set from the response that granted a step back until this broker's image shows it unfenced again. */

@@ -64,7 +64,7 @@ export type {
 export type { Admin } from './admin.ts'
 export { type ControlPlane, controlConfigOf, LocalControlPlane } from './control-plane.ts'
 export type { ChangeVotersResult, QuorumFacts, QuorumMember } from './controller-channel.ts'
-export type { Coordination, Standing, VoterReach } from './coordination.ts'
+export type { BrokerState, Coordination, VoterReach } from './coordination.ts'
 export { CoordinationError, untilOutcomeKnown } from './coordination-error.ts'
 export { findBelongings, formAnew } from './form-anew.ts'
 export type { ClockComparison } from './lifecycle/broker-lifecycle.ts'

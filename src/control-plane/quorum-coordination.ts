@@ -28,7 +28,7 @@ import { type Clock, type Timers, within } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { type Admin, createAdmin } from './admin.ts'
 import { ControllerClient } from './controller-client.ts'
-import type { Coordination, CoordinationState, MetadataListener, Outage, Standing } from './coordination.ts'
+import type { BrokerState, Coordination, CoordinationState, MetadataListener, Outage } from './coordination.ts'
 import { CoordinationError } from './coordination-error.ts'
 import { Gate } from './gate.ts'
 import {
@@ -173,8 +173,8 @@ class QuorumCoordination implements Coordination {
     return this.#lifecycle?.brokerEpoch
   }
 
-  get standing(): Standing {
-    return this.#lifecycle?.standing ?? { confirmedAtMs: undefined, steppedBackFor: undefined, trouble: undefined }
+  get brokerState(): BrokerState {
+    return this.#lifecycle?.brokerState ?? { confirmedAtMs: undefined, steppedBackFor: undefined, trouble: undefined }
   }
 
   onMetadata(listener: MetadataListener): void {
@@ -216,10 +216,10 @@ class QuorumCoordination implements Coordination {
     this.#lifecycle = lifecycle
     await this.#quorum.start(registration)
     const after = (ms: number) => platform.clock.monotonic() + ms
-    const isPatient = this.#options.waitsForQuorum === true
-    if (isPatient) await this.#client.whenThere(after(maxTimerMs))
+    const isService = this.#options.waitsForQuorum === true
+    if (isService) await this.#client.whenThere(after(maxTimerMs))
     // A large snapshot on a slow link can take any time, and a restart would begin its transfer again.
-    await lifecycle.register(after(registrationTimeoutMs), isPatient ? { imageDeadlineMs: after(maxTimerMs) } : {})
+    await lifecycle.register(after(registrationTimeoutMs), isService ? { imageDeadlineMs: after(maxTimerMs) } : {})
     this.#beginPublishing()
     await lifecycle.unfence(after(registrationTimeoutMs))
     lifecycle.beginHeartbeats()

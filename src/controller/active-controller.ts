@@ -258,7 +258,7 @@ export class ActiveController {
     return fenced
   }
 
-  /** A fence makes work for the other brokers, which delays their heartbeats. Without patience, one leads to the next. */
+  /** A fence makes work for the other brokers, which delays their heartbeats. Without more time, one fence leads to the next. */
   #getsMoreTime(run: BrokerRun, nowMs: number): boolean {
     const { witnesses, sessionTimeoutMs } = this.#options
     const { head } = this.loop

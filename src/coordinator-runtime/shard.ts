@@ -50,7 +50,7 @@ export interface PendingWrite<K> {
  * The coordinator of one partition in one leader epoch; runtime state only, the rules are in `CoordinatorRuntime`.
  *
  * loading -> active when all was replayed; any -> closed when the epoch ends, when the replica turns out not to lead, or to
- * make place for a fresh load. A closed shard keeps nothing and is never opened again.
+ * make room for a fresh load. A closed shard keeps nothing and is never opened again.
  */
 export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadership {
   readonly partition: TopicPartition

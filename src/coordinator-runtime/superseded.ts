@@ -61,24 +61,24 @@ class LatestKeys {
   /** A record's index plus 1, or 0 for a free slot. */
   readonly #slots: Int32Array
   /** By record: the position and the length of its key. */
-  readonly #places: Int32Array
+  readonly #cells: Int32Array
 
   constructor(chunk: Buffer, count: number) {
     this.#view = new DataView(chunk.buffer, chunk.byteOffset, chunk.length)
     this.#slots = new Int32Array(2 ** Math.ceil(Math.log2(2 * count + 1)))
-    this.#places = new Int32Array(2 * count)
+    this.#cells = new Int32Array(2 * count)
   }
 
   /** Returns the index of the previous record with this key, or -1. */
   replace(index: number, at: number, length: number): number {
     const slots = this.#slots
-    const places = this.#places
-    places[2 * index] = at
-    places[2 * index + 1] = length
+    const cells = this.#cells
+    cells[2 * index] = at
+    cells[2 * index + 1] = length
     for (let slot = this.#hash(at, length); ; slot++) {
       slot &= slots.length - 1
       const other = slots[slot]! - 1
-      if (other >= 0 && (places[2 * other + 1] !== length || !this.#isSame(at, places[2 * other]!, length))) continue
+      if (other >= 0 && (cells[2 * other + 1] !== length || !this.#isSame(at, cells[2 * other]!, length))) continue
       slots[slot] = index + 1
       return other
     }

@@ -96,47 +96,47 @@ function* userFaults(users: NonNullable<SecurityOptions['users']>): Generator<st
     return yield "security.users: expected passwords by name, such as { app: 'secret' }"
   }
   for (const [name, given] of Object.entries(users)) {
-    const place = `security.users.${name}`
+    const location = `security.users.${name}`
     const user = (isObject(given) ? given : { password: given }) as UserOptions
-    if (!(yield* checkNames(place, user, ['password', 'superUser']))) continue
-    if (!isText(user.password)) yield `${place}: expected a password that is not empty, or { password, superUser }`
-    if (typeof (user.superUser ?? false) !== 'boolean') yield `${place}.superUser: expected true or false`
-    if (user.superUser && name.includes(';')) yield `${place}: the name of a super user cannot have a semicolon`
+    if (!(yield* checkNames(location, user, ['password', 'superUser']))) continue
+    if (!isText(user.password)) yield `${location}: expected a password that is not empty, or { password, superUser }`
+    if (typeof (user.superUser ?? false) !== 'boolean') yield `${location}.superUser: expected true or false`
+    if (user.superUser && name.includes(';')) yield `${location}: the name of a super user cannot have a semicolon`
   }
 }
 
 /** `users` is undefined if any name is possible. */
-function* ruleFaults(place: string, rule: AllowRule, users: readonly string[] | undefined): Generator<string> {
-  if (!(yield* checkNames(place, rule, ['user', ...ruleResources, 'operations']))) return
+function* ruleFaults(location: string, rule: AllowRule, users: readonly string[] | undefined): Generator<string> {
+  if (!(yield* checkNames(location, rule, ['user', ...ruleResources, 'operations']))) return
   const { user, operations } = rule
-  if (!isText(user)) yield `${place}.user: expected a name or *`
+  if (!isText(user)) yield `${location}.user: expected a name or *`
   else if (users?.includes(user.replace(/^User:/, '')) === false) {
-    yield `${place}.user: ${user} is not in security.users: ${helpFor(user, users)}`
+    yield `${location}.user: ${user} is not in security.users: ${helpFor(user, users)}`
   }
   if (!Array.isArray(operations) || operations.length === 0) {
-    return yield `${place}.operations: expected a list such as ['read', 'write']`
+    return yield `${location}.operations: expected a list such as ['read', 'write']`
   }
   const types = ruleResources.filter((type) => rule[type] !== undefined)
-  if (types.length === 0) yield `${place} names no resource: expected ${ruleResources.join(', ')}`
+  if (types.length === 0) yield `${location} names no resource: expected ${ruleResources.join(', ')}`
   for (const type of types) {
-    if (type === 'cluster' && rule.cluster !== true) yield `${place}.cluster: expected true`
+    if (type === 'cluster' && rule.cluster !== true) yield `${location}.cluster: expected true`
     if (type !== 'cluster' && !isText(rule[type]))
-      yield `${place}.${type}: expected a name, a prefix such as orders-*, or *`
+      yield `${location}.${type}: expected a name, a prefix such as orders-*, or *`
     const allowed = [...aclOperations[type], 'all']
     for (const operation of operations.filter((each) => !allowed.includes(each))) {
-      yield `${place}.operations: a ${type} has no operation ${operation}: ${helpFor(String(operation), allowed)}`
+      yield `${location}.operations: a ${type} has no operation ${operation}: ${helpFor(String(operation), allowed)}`
     }
   }
 }
 
 /** Returns whether `value` is an object with only these names. */
-function* checkNames(place: string, value: object, names: readonly string[]): Generator<string, boolean> {
+function* checkNames(location: string, value: object, names: readonly string[]): Generator<string, boolean> {
   if (!isObject(value)) {
-    yield `${place}: expected an object with ${names.join(', ')}`
+    yield `${location}: expected an object with ${names.join(', ')}`
     return false
   }
   const unknown = Object.keys(value).filter((name) => !names.includes(name))
-  for (const name of unknown) yield `${name} is not an option of ${place}: ${helpFor(name, names)}`
+  for (const name of unknown) yield `${name} is not an option of ${location}: ${helpFor(name, names)}`
   return unknown.length === 0
 }
 

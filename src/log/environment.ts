@@ -88,7 +88,7 @@ export interface LogHost {
   readonly path: string
   readonly disk: DiskScheduler
   readonly syncNotes: SyncNotes
-  /** A read or the scrubber found damage. Returns true if it is being mended. */
+  /** A read or the scrubber found damage. Returns true if it is being patched. */
   onDamage(log: TopicPartition, error: DamagedSegmentError): boolean
   /** A write or sync failed: every log of the directory goes offline, in this turn. */
   fail(error: StorageError): void

@@ -21,9 +21,9 @@ export interface LogManagerListener {
   onPlaced(log: PartitionLog, directoryId: Uuid): void
   /** Called every few seconds while a disk is full. */
   onStillFull?(): void
-  /** The places that may have a sound copy of a damaged range, the best first. See `directory/damage.ts`. */
+  /** The sources that may have a sound copy of a damaged range, the best first. See `directory/damage.ts`. */
   sourcesOf?(topic: string, partition: number): readonly BatchSource[]
-  /** True if damage that can't be mended may take the log offline. Otherwise only reads of that range fail. */
+  /** True if damage that can't be patched may take the log offline. Otherwise only reads of that range fail. */
   canSpare?(topic: string, partition: number): boolean
   /** Such a log is offline now, and waits for `repair`. Damage that loading finds is not announced. */
   onDamaged?(damage: LogDamage): void
@@ -56,7 +56,7 @@ export interface LogDamage extends TopicPartition {
   readonly endOffset: Offset
   /** As it was last known; 0 if its checkpoint is lost. It may be above `endOffset`. */
   readonly highWatermark: Offset
-  /** False if not even the place of the damage is known, so that a repair would keep nothing. */
+  /** False if not even the position of the damage is known, so that a repair would keep nothing. */
   readonly isReadable: boolean
   /** The end of its last batch behind the damage. Undefined if damage hides the end. */
   readonly formerEnd: LogEnd | undefined
@@ -174,9 +174,9 @@ export interface LogManager {
   /** Undefined unless the partition is offline because its files are damaged. */
   damageOf(topic: string, partition: number): LogDamage | undefined
   /**
-   * Mends a damaged log, or cuts it after its last sound batch and keeps the rest in `cut-records/`. `getOrCreate` then
+   * Patches a damaged log, or cuts it after its last sound batch and keeps the rest in `cut-records/`. `getOrCreate` then
    * returns a new log, which is in doubt. `isEligible` says whether the replica is in the ISR or the ELR, which refuses
-   * a cut. It is called right before the cut, because a failed mend can take long. Throws `StorageError`.
+   * a cut. It is called right before the cut, because a failed patch can take long. Throws `StorageError`.
    */
   repair(topic: string, partition: number, isEligible: () => boolean): Promise<void>
   /** Applies new configs by topic name to the logs of `partitions`. Other logs keep theirs, and are not visited. */

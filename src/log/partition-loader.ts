@@ -77,7 +77,7 @@ export async function loadPartition(options: LoadOptions): Promise<LoadedLog> {
     return await load(options)
   } catch (error) {
     if (!(error instanceof DamagedSegmentError) || options.checkFrom !== undefined) throw error
-    // A scan of headers has met damage. A check of that whole segment finds its last sound batch, or mends a wrong index.
+    // A scan of headers has met damage. A check of that whole segment finds its last sound batch, or patches a wrong index.
     return await load({ ...options, checkFrom: Number.parseInt(basename(error.path), 10) })
   }
 }
@@ -335,7 +335,7 @@ async function resumeOrInspect(
       checkEpoch(segment, view, position)
       return true
     }
-    // Wrong offsets are left to reads and the scrubber, which can mend them without cutting the log.
+    // Wrong offsets are left to reads and the scrubber, which can patch them without cutting the log.
     await segment.scan(offsets.lastPosition, visit, { endOffset: unknownEnd })
     // If the indexes were rebuilt, their next use rebuilds and stores them.
     segment.dropIndexes()

@@ -27,7 +27,7 @@ export class LogProbe {
   readonly damagedLogs: Gauge
   /** Logs that are set aside. */
   readonly strayLogs: Gauge
-  /** Damaged ranges that were mended, and damaged logs that were cut. */
+  /** Damaged ranges that were patched, and damaged logs that were cut. */
   readonly repairs: Counter
   /** Truncations that removed committed records and kept them in files. */
   readonly keptTruncations: Counter

@@ -107,6 +107,7 @@ export {
   tieredStorageVersion,
   transactionVersion,
 } from './records.ts'
+export { isTrusted, type Membership, replicaStateOf } from './replica-state.ts'
 export type { DamagedLog, ReadableLog, ReplicaReport, ReportedLog } from './reported-log.ts'
 export {
   defaultRetentionPauseHours,
@@ -124,7 +125,6 @@ export {
 export { retentionResource } from './retention-notes.ts'
 export { findCredential, findQuota } from './security.ts'
 export { imageOfSnapshot, snapshotDelta, snapshotRecords } from './snapshot.ts'
-export { isTrusted, type Membership, standingOf } from './standing.ts'
 export {
   type DeletedGeneration,
   deletionKeyOf,

@@ -19,7 +19,7 @@ type LagCause = 'election' | 'tiering-off'
 
 type Image = Pick<MetadataImage, 'configs' | 'topics'>
 
-interface Place {
+interface PartitionRef {
   readonly topicId: Uuid
   readonly partition: number
 }
@@ -33,18 +33,28 @@ const maxListed = 64
 export const skippedEpochs = 1_000_000
 
 /** True if the replica on `brokerId` may have acknowledged records that its leader never had. */
-export function leaderMayLag({ configs }: Image, cause: LagCause, brokerId: BrokerId, place: Place): boolean {
+export function leaderMayLag(
+  { configs }: Image,
+  cause: LagCause,
+  brokerId: BrokerId,
+  partitionRef: PartitionRef,
+): boolean {
   const listed = configs.of('broker', resourceName).get(`${brokerId}.${cause}`)
-  return listed !== undefined && (listed === all || listed.split(',').includes(nameOf(place)))
+  return listed !== undefined && (listed === all || listed.split(',').includes(nameOf(partitionRef)))
 }
 
 /** True if the partition was rescued, or elected uncleanly, since the replica on `brokerId` got its last record in `lastEpoch`. */
-export function leaderMayLackSuffix(image: Image, brokerId: BrokerId, place: Place, lastEpoch: number): boolean {
-  const partition = image.topics.byId(place.topicId)?.partitions[place.partition]
+export function leaderMayLackSuffix(
+  image: Image,
+  brokerId: BrokerId,
+  partitionRef: PartitionRef,
+  lastEpoch: number,
+): boolean {
+  const partition = image.topics.byId(partitionRef.topicId)?.partitions[partitionRef.partition]
   if (partition === undefined) return false
   // The rescued metadata may have missed some epochs.
   const isRescued = partition.leaderEpoch - lastEpoch > skippedEpochs / 2
-  return isRescued || leaderMayLag(image, 'election', brokerId, place)
+  return isRescued || leaderMayLag(image, 'election', brokerId, partitionRef)
 }
 
 /**
@@ -86,8 +96,8 @@ export function laggingLeaderRecords(image: Image, records: readonly MetadataRec
 function effectsOf(image: Image, records: readonly MetadataRecord[]) {
   const added = new Map<string, Set<string>>()
   const joined = new Map<string, Set<string>>()
-  const put = (map: Map<string, Set<string>>, key: string, place: Place) =>
-    map.set(key, (map.get(key) ?? new Set<string>()).add(nameOf(place)))
+  const put = (map: Map<string, Set<string>>, key: string, partitionRef: PartitionRef) =>
+    map.set(key, (map.get(key) ?? new Set<string>()).add(nameOf(partitionRef)))
   for (const record of records) {
     if (record.type === 'PartitionChange') {
       const before = image.topics.byId(record.topicId)?.partitions[record.partition]
@@ -134,6 +144,6 @@ function brokerOf(key: string): BrokerId {
   return Number.parseInt(key, 10) as BrokerId
 }
 
-function nameOf({ topicId, partition }: Place): string {
+function nameOf({ topicId, partition }: PartitionRef): string {
   return `${topicId}:${partition}`
 }

@@ -8,7 +8,7 @@ const oldestEvery = 4
  * The TLS handshakes of one listener. One at a time asks for the event loop.
  *
  * Clients give up after a timeout and come again. If a crowd were served in order of arrival, each client's turn would come
- * just as it leaves. So most turns go to the newest client. The others go to the oldest, so that a patient one gets in too.
+ * just as it leaves. So most turns go to the newest client. The others go to the oldest, so that a client with a long timeout gets in too.
  */
 export class HandshakeQueue {
   /** Oldest first. */

@@ -9,7 +9,7 @@ interface Name {
 }
 
 /** The longest wait for a look-up if an earlier address is known. Every time limit for reaching a node is longer. */
-const patienceMs = 200
+const lookupWaitMs = 200
 const maxNames = 1024
 
 /**
@@ -35,7 +35,7 @@ export class Resolver implements NameResolver {
     const name = this.#nameOf(host)
     const pending = this.lookUp(host)
     if (name.good === undefined) return await pending
-    if (!name.isSlow && (await within(this.#time.timers, patienceMs, pending)) === 'overdue') name.isSlow = true
+    if (!name.isSlow && (await within(this.#time.timers, lookupWaitMs, pending)) === 'overdue') name.isSlow = true
     return name.good ?? (await pending)
   }
 
@@ -55,7 +55,7 @@ export class Resolver implements NameResolver {
     const startMs = clock.monotonic()
     const result = { ...(await this.#ask(host)), durationMs: clock.monotonic() - startMs }
     name.pending = undefined
-    name.isSlow = result.durationMs > patienceMs
+    name.isSlow = result.durationMs > lookupWaitMs
     if (result.addresses.length > 0) name.good = result
     return result
   }

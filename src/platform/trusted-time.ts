@@ -5,7 +5,7 @@ export const clockToleranceMs = 60_000
 
 /**
  * The wall time by which something may expire or become due. It is never later than `clock.now()`. It lags while the
- * clock is in doubt, and is 0 while nothing is known. Never store it: timestamps come from `now`.
+ * clock may be wrong, and is 0 while nothing is known. Never store it: timestamps come from `now`.
  */
 export function trustedNow(clock: Clock, use: TimeUse = 'expiry'): number {
   return clock.trusted?.(use) ?? clock.now()

@@ -37,13 +37,15 @@ export async function startsOf(
   caller: Caller,
 ): Promise<GroupConsumerOptions['rangesOf']> {
   const { from = 'latest', startOffset } = options
-  const topicIds = new Map(subscription.partitions.map((place) => [partitionName(place), place.topicId]))
+  const topicIds = new Map(
+    subscription.partitions.map((topicPartition) => [partitionName(topicPartition), topicPartition.topicId]),
+  )
   const starts =
     from === 'latest' ? await latestStarts(cluster, subscription, options, caller) : new Map<string, Start>()
 
-  return (places) =>
+  return (topicPartitions) =>
     Promise.all(
-      places.map(async ({ topic, partition, topicId, committed: position }) => {
+      topicPartitions.map(async ({ topic, partition, topicId, committed: position }) => {
         const name = partitionName(topic, partition)
         const stored = await startOffset?.({ topic, partition })
         if (stored !== undefined) {
@@ -66,9 +68,11 @@ async function latestStarts(
 ): Promise<ReadonlyMap<string, Start>> {
   const { clock, timers } = cluster.platform
   const calledAtMs = clock.now()
-  const withoutOffset = async (places: readonly TopicPartition[]) => {
-    const known = new Set((await fetchCommitted(cluster, group, false)).map((place) => partitionName(place)))
-    return places.filter((place) => !known.has(partitionName(place)))
+  const withoutOffset = async (topicPartitions: readonly TopicPartition[]) => {
+    const known = new Set(
+      (await fetchCommitted(cluster, group, false)).map((topicPartition) => partitionName(topicPartition)),
+    )
+    return topicPartitions.filter((topicPartition) => !known.has(partitionName(topicPartition)))
   }
   let fresh = await withoutOffset(subscription.partitions)
   const ends = await endsOf(cluster, fresh, caller)
@@ -76,7 +80,7 @@ async function latestStarts(
   const starts = new Map<string, Start>(
     [...ends].map(([name, end]) => [name, typeof end === 'number' ? positionAt(end) : BigInt(calledAtMs)]),
   )
-  const skipping = () => fresh.filter((place) => (ends.get(partitionName(place)) ?? 0) !== 0)
+  const skipping = () => fresh.filter((topicPartition) => (ends.get(partitionName(topicPartition)) ?? 0) !== 0)
   if (skipping().length === 0) return starts
 
   // Only the running members know whether a partition is newer than they are. They commit its start once they have it.
@@ -96,12 +100,12 @@ async function latestStarts(
     for (const [name, first] of firsts) if (first === 0) starts.delete(name)
   }
   const skipped: string[] = []
-  for (const [topic, own] of Map.groupBy(fresh, (place) => place.topic)) {
+  for (const [topic, own] of Map.groupBy(fresh, (topicPartition) => topicPartition.topic)) {
     const knownCount = subscription.shapes.get(topic)!.partitionCount - own.length
     if (knownCount === 0) continue
     // Partitions are added at the end. A gap is a partition that another client has never committed.
     const areAdded = own.every(({ partition }) => partition >= knownCount)
-    for (const name of own.map((place) => partitionName(place))) {
+    for (const name of own.map((topicPartition) => partitionName(topicPartition))) {
       if (areAdded) starts.delete(name)
       else if (starts.has(name) && ends.get(name) !== 0) skipped.push(name)
     }
@@ -114,18 +118,18 @@ async function latestStarts(
 }
 
 /** An offset or an error for each partition. It waits a while for leaders that are being elected. */
-async function endsOf(cluster: Cluster, places: readonly TopicPartition[], caller: Caller) {
+async function endsOf(cluster: Cluster, topicPartitions: readonly TopicPartition[], caller: Caller) {
   const { clock, timers } = cluster.platform
   const endMs = clock.monotonic() + Math.min(cluster.timeoutMs, maxLeaderWaitMs)
   const ends = new Map<string, unknown>()
-  for (let left = places; ; await pause(timers, pollMs, { keepsAlive: true })) {
+  for (let left = topicPartitions; ; await pause(timers, pollMs, { keepsAlive: true })) {
     caller.throwIfAborted()
     const answers = await probeOffsets(cluster, left, latest)
-    for (const name of left.map((place) => partitionName(place))) {
+    for (const name of left.map((topicPartition) => partitionName(topicPartition))) {
       if (answers.has(name)) ends.set(name, answers.get(name))
       else ends.delete(name)
     }
-    left = left.filter((place) => typeof (ends.get(partitionName(place)) ?? 0) !== 'number')
+    left = left.filter((topicPartition) => typeof (ends.get(partitionName(topicPartition)) ?? 0) !== 'number')
     if (left.length === 0 || clock.monotonic() >= endMs) return ends
     cluster.forgetTopics()
   }

@@ -143,7 +143,7 @@ function engineOf(
     onChange: (owned) => {
       if (owned.length > 0) waitWarning.cancel()
       const kept = owned.filter(({ drained }) => drained === undefined)
-      const partitions = kept.map(({ place: { topic, partition } }) => ({ topic, partition }))
+      const partitions = kept.map(({ topicPartition: { topic, partition } }) => ({ topic, partition }))
       assignmentChannel.publish({ group, partitions })
     },
   })

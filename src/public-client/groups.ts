@@ -43,7 +43,7 @@ export async function groupOffsets(cluster: Cluster, group: string): Promise<Gro
 export async function resetOffsets(cluster: Cluster, group: string, options: ResetOptions): Promise<PartitionOffset[]> {
   requireValid([...groupProblems(group), ...resetProblems(options)])
   const offsets = await cluster.retrying(() => newOffsetsOf(cluster, group, options))
-  const resets = offsets.map(({ offset: newOffset, ...place }) => ({ ...place, newOffset }))
+  const resets = offsets.map(({ offset: newOffset, ...topicPartition }) => ({ ...topicPartition, newOffset }))
   await cluster.retrying(() => applyReset(cluster, group, resets))
   return offsets.sort(byTopicAndPartition)
 }
@@ -71,13 +71,13 @@ async function checkedOffsets(cluster: Cluster, given: readonly PartitionOffset[
   }
   const firsts = await listOffsets(cluster, offsets, earliest)
   const ends = await listOffsets(cluster, offsets, latest, 0)
-  for (const place of offsets) {
-    const name = partitionName(place)
+  for (const topicPartition of offsets) {
+    const name = partitionName(topicPartition)
     const [first, end] = [firsts.get(name)!, ends.get(name)!]
-    if (place.offset >= first && place.offset <= end) continue
+    if (topicPartition.offset >= first && topicPartition.offset <= end) continue
     throw new ClientError(
       'OFFSET_OUT_OF_RANGE',
-      `The offset of ${name} must be from ${first} to ${end}, got ${place.offset}`,
+      `The offset of ${name} must be from ${first} to ${end}, got ${topicPartition.offset}`,
     )
   }
   return offsets
@@ -96,12 +96,17 @@ function resetProblems(options: unknown): string[] {
     return [...problems, ...unwanted, ...listProblems(to)]
   }
   const names = [topics ?? []].flat()
-  const isPlace = to === 'earliest' || to === 'latest' || (types.isDate(to) && to.getTime() >= 0)
+  const isPosition = to === 'earliest' || to === 'latest' || (types.isDate(to) && to.getTime() >= 0)
   return [
     ...problems,
     ...check('topics', topics, names.length > 0, 'a topic name, or a list of them'),
     ...names.flatMap(topicProblems),
-    ...check('to', to, isPlace, "'earliest', 'latest', a Date since 1970, or a list of { topic, partition, offset }"),
+    ...check(
+      'to',
+      to,
+      isPosition,
+      "'earliest', 'latest', a Date since 1970, or a list of { topic, partition, offset }",
+    ),
   ]
 }
 

@@ -36,11 +36,17 @@ async function planOf({ cluster }: ConsumerHost, topic: string, { partition, fro
   await cluster.retrying(() => subscription.refresh())
   const all = subscription.partitions
   if (all.length === 0) throw await cluster.unknownTopic(topic)
-  const places = all.filter((place) => place.partition === (partition ?? place.partition))
-  if (places.length === 0)
+  const topicPartitions = all.filter(
+    (topicPartition) => topicPartition.partition === (partition ?? topicPartition.partition),
+  )
+  if (topicPartitions.length === 0)
     throw new ClientError('UNKNOWN_TOPIC_OR_PARTITION', missingText(topic, partition!, all.length))
-  const ends = until === 'end' ? await listOffsets(cluster, places, latest) : undefined
-  const ranges = places.map((place) => ({ ...place, start: startOf(from), endOffset: ends?.get(partitionName(place)) }))
+  const ends = until === 'end' ? await listOffsets(cluster, topicPartitions, latest) : undefined
+  const ranges = topicPartitions.map((topicPartition) => ({
+    ...topicPartition,
+    start: startOf(from),
+    endOffset: ends?.get(partitionName(topicPartition)),
+  }))
   return { cluster, ranges, growing: partition === undefined && until === undefined ? subscription : undefined }
 }
 

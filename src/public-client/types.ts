@@ -46,7 +46,7 @@ export interface Client extends Consuming, Administering, AsyncDisposable {
   close(options?: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 
-/** The place of a stored record. */
+/** Where a record was stored. */
 export interface SentRecord {
   readonly partition: number
   readonly offset: number

@@ -40,7 +40,7 @@
  *     core/raft.ts         the algorithm           storage/raft-storage.ts   what is durable, one write at a time
  *     core/log.ts          durable and unstable    storage/load.ts           every check at start
  *     core/memory-log.ts   the durable log's image storage/encoding.ts       keys and values, golden bytes in the tests
- *     core/progress.ts     flow control            storage/quorum-state.ts   the independent witness
+ *     core/progress.ts     flow control            storage/quorum-state.ts   a second record on disk
  *     core/quorum.ts       majorities              storage/*-store.ts        Level (loaded when needed), memory
  *     core/membership.ts   config entries          storage/open.ts           on disk or in memory
  *     raft-node.ts         the loop                slow-write.ts             acts while the loop waits for its disk

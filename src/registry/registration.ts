@@ -21,7 +21,7 @@ import type { Decision } from './store.ts'
 
 /** After this wait for the leader, a schema that the subject is known to have is answered from memory. */
 const knownSchemaWaitMs = 1000
-/** A version's places in the indexes. */
+/** A version's entries in the indexes. */
 const newVersionBytes = 400
 
 /** A schema of a request, parsed against one state. */

@@ -20,7 +20,7 @@ import { RegistryError } from './errors.ts'
 import type { RegistryProbe } from './probe.ts'
 import { confirmLeader, prepareTopic, TransientError } from './store-topic.ts'
 
-const place = { topic: schemasTopic, partition: 0 }
+const topicPartition = { topic: schemasTopic, partition: 0 }
 const requestTimeoutMs = 5000
 /** Both are long enough for a failover. */
 const readTimeoutMs = 15_000
@@ -180,7 +180,7 @@ export class SchemaStore {
   async #append(offset: number, batch: readonly StoredRecord[]): Promise<void> {
     const timestamp = this.#host.platform.clock.now()
     const records = buildBatch({ records: batch.map(({ key, value }) => ({ timestamp, key, value })) })
-    const outcome = await appendIfEndsAt(await this.#client('writer'), place, offset, records)
+    const outcome = await appendIfEndsAt(await this.#client('writer'), topicPartition, offset, records)
     if (outcome.ok) return
     this.#probe.writeConflicts.value++
     throw new WriteConflict(`The log ends at offset ${outcome.logEndOffset}, and is committed up to ${offset}`)
@@ -216,10 +216,10 @@ export class SchemaStore {
     if (topic === undefined) return
     const client = await this.#client('reader')
     const [endOffsets] = await Promise.all([
-      listOffsets(client, [place], latest),
+      listOffsets(client, [topicPartition], latest),
       confirmLeader(client, topic.partitions[0]!, this.#host),
     ])
-    const endOffset = endOffsets.get(partitionName(place))!
+    const endOffset = endOffsets.get(partitionName(topicPartition))!
     const { leaderEpoch } = topic.partitions[0]!
     // After an unclean election the log may be as long as the copy, with other records. Later metadata shows only its epoch.
     const isUsable =
@@ -230,13 +230,13 @@ export class SchemaStore {
     const copy = isUsable ? this.#copy : emptyCopy(topic.topicId)
     // The old copy serves during a reload, if there is room for both.
     if (!isUsable && this.state.sizeBytes > heap.freeBytes) this.#copy = emptyCopy(undefined)
-    const fetcher = new Fetcher(client, [{ ...place, nextOffset: copy.nextOffset, endOffset }], {
+    const fetcher = new Fetcher(client, [{ ...topicPartition, nextOffset: copy.nextOffset, endOffset }], {
       onRecords: async (records) => {
         this.#apply(copy, records)
         this.#checkFit(copy, endOffset)
         return records.length
       },
-      onOutOfRange: (_place, fetchOffset, firstOffset) => {
+      onOutOfRange: (_topicPartition, fetchOffset, firstOffset) => {
         if (firstOffset <= fetchOffset) throw new TransientError(`Topic ${schemasTopic} was truncated`)
       },
     })
@@ -294,7 +294,7 @@ export class SchemaStore {
     const client = this.#clients[role]
     if (this.#isClosed) client.close()
     // A replaced leader that is cut off goes on responding, and a restarted one may have another address.
-    const leaderId = await client.leaderIdOf(place.topic, place.partition).catch(() => undefined)
+    const leaderId = await client.leaderIdOf(topicPartition.topic, topicPartition.partition).catch(() => undefined)
     const { leader } = coordination.image.topics.byName(schemasTopic)?.partitions[0] ?? {}
     if (leaderId !== leader) client.forgetTopics()
     return client
@@ -348,7 +348,7 @@ function emptyCopy(topicId: Uuid | undefined): Copy {
 async function matchesLog(client: Cluster, { hash, nextOffset }: Copy, endOffset: number): Promise<boolean> {
   if (nextOffset > endOffset) return false
   const [expected, found] = [hash.copy().digest(), createHash('sha256')]
-  const fetcher: Fetcher = new Fetcher(client, [{ ...place, nextOffset: 0, endOffset: nextOffset }], {
+  const fetcher: Fetcher = new Fetcher(client, [{ ...topicPartition, nextOffset: 0, endOffset: nextOffset }], {
     onRecords: async (records) => {
       for (const record of records) addRecord(found, record)
       return records.length

@@ -9,7 +9,7 @@ export function refusalOfLogError(error: unknown): ReplicaRefused | undefined {
   return { ok: false, reason: isDamage ? 'corrupt-message' : 'storage-error', message: error.message }
 }
 
-/** A damaged range is no fault of the leader, however long its mend takes. */
+/** A damaged range is no fault of the leader, however long its patch takes. */
 export function isDiskFault(error: unknown): error is StorageError {
   return error instanceof StorageError && ![error, error.cause].some((each) => each instanceof DamagedSegmentError)
 }

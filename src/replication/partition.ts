@@ -1,6 +1,6 @@
 import { assert, type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../base/index.ts'
 import type { AppendResult, Confirmation, LogListener, PartitionLog } from '../log/index.ts'
-import { type PartitionImage, standingOf } from '../metadata/index.ts'
+import { type PartitionImage, replicaStateOf } from '../metadata/index.ts'
 import type { InSyncReplicas, WantedIsr } from './leader/in-sync-replicas.ts'
 import { Leadership, type LeadershipOptions } from './leader/leadership.ts'
 import type { OffsetWaiter, WaitOutcome } from './leader/offset-waiters.ts'
@@ -121,7 +121,7 @@ export class Partition implements LogListener {
   /** This replica is in ISR or ELR, as far as this broker knows. */
   get isEligible(): boolean {
     const { localId } = this.#options
-    return this.#image !== undefined && standingOf(this.#image, localId) !== 'none'
+    return this.#image !== undefined && replicaStateOf(this.#image, localId) !== 'none'
   }
 
   /**

@@ -6,7 +6,7 @@ export class FetchSessionProbe {
   readonly sessions: Gauge
   /** Over all sessions. */
   readonly partitions: Gauge
-  /** Sessions that made place for others. */
+  /** Sessions that made room for others. */
   readonly evictions: Counter
 
   constructor(metrics: Metrics) {

@@ -6,7 +6,7 @@ import {
   noLeader,
   type ReplicaReport,
   type ReportedLog,
-  standingOf,
+  replicaStateOf,
   takesReplicaReports,
 } from '../metadata/index.ts'
 import type { Timer, Timers } from '../platform/index.ts'
@@ -48,7 +48,7 @@ const maxReportsPerRequest = 2000
 /**
  * Looks after the replicas that cannot simply lead or follow:
  *
- *   damaged                  reported until it is out of ISR and ELR and another replica leads; then mended or cut
+ *   damaged                  reported until it is out of ISR and ELR and another replica leads; then patched or cut
  *   newer than the metadata  reported until the controller has skipped its leader epochs; then opened
  *   in doubt                 its mark is removed once it is in sync
  *   ahead of its leader      reported, so that it replaces the leader
@@ -77,7 +77,7 @@ export class ReplicaRepairs {
   }
 
   /**
-   * True if a replica with damage that can't be mended may go offline for a repair. Another replica must be able to lead,
+   * True if a replica with damage that can't be patched may go offline for a repair. Another replica must be able to lead,
    * and the ISR must not fall below its minimum. Only a leader whose damage may keep an active broker from catching up
    * doesn't wait for that.
    */
@@ -173,7 +173,7 @@ export class ReplicaRepairs {
     const isInSync = image.isr.includes(localId)
     const damage = failure && logs.damageOf(topic, index)
     if (damage !== undefined && image.replicas.length > 1) {
-      if (standingOf(image, localId) !== 'none' || !hasLeader || image.leaderEpoch <= watched.fetchedEpoch) {
+      if (replicaStateOf(image, localId) !== 'none' || !hasLeader || image.leaderEpoch <= watched.fetchedEpoch) {
         return takesReplicaReports(this.#options.image()) ? damageReport(damage) : 'wait'
       }
       return this.#start(watched, 'damaged log cannot be cut', () => this.#repair(watched, replica, damage))
@@ -203,10 +203,10 @@ export class ReplicaRepairs {
     const { topic, partition } = watched
     const { leader, leaderEpoch } = replica.image
     if (!(await this.#options.leaderServes(replica)) || this.#isStopped) return
-    // The leader may be lost while the repair waits for a mend. The next election needs this log as it is.
+    // The leader may be lost while the repair waits for a patch. The next election needs this log as it is.
     const mayBeElected = () => {
       const image = replicas.hosted(topic, partition)?.image
-      return image?.leaderEpoch !== leaderEpoch || standingOf(image, localId) !== 'none'
+      return image?.leaderEpoch !== leaderEpoch || replicaStateOf(image, localId) !== 'none'
     }
     const fields = { partition: partitionName(topic, partition), offset: damage.endOffset, leaderId: leader }
     logger.warn(fields, 'repairing a damaged replica from the other replicas')

@@ -19,7 +19,7 @@ const passingReasons: ReadonlySet<string> = new Set([
   'request-timed-out',
   'unknown-topic-or-partition',
 ])
-const patienceMs = 10_000
+const coordinatorWaitMs = 10_000
 const maxPauseMs = 200
 
 /** The transactional producer of one scheduler. Each transaction has its own epoch (KIP-890). Throws `DeliveryError`. */
@@ -80,7 +80,7 @@ export class DeliveryProducer {
   /** A former leader repeats nothing: it would fence its successor. */
   async #send(step: string, request: ProducerRequest): Promise<ProducerRef | undefined> {
     const { clock, timers } = this.#options.platform
-    const deadlineMs = clock.monotonic() + patienceMs
+    const deadlineMs = clock.monotonic() + coordinatorWaitMs
     for (let pauseMs = 2; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
       const outcome = await this.#options.call(request).catch(unanswered)
       if (outcome.ok) return outcome.producer

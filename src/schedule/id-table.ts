@@ -91,7 +91,7 @@ export class IdTable {
     for (let word = 0; word < words; word++) this.#fingerprints[slot * words + word] = scratch[word]!
     const shard = shardOf(scratch, 0)
     if (4 * ++this.#counts[shard]! > this.#shards[shard]!.length) this.#shards[shard] = grown(this.#shards[shard]!)
-    place(slot, scratch[1]!, this.#shards[shard]!)
+    put(slot, scratch[1]!, this.#shards[shard]!)
     this.#size++
     return slot
   }
@@ -121,12 +121,12 @@ function emptyCells(count: number): Int32Array {
 function grown(cells: Int32Array): Int32Array {
   const larger = emptyCells(cells.length)
   for (let cell = 0; cell < cells.length; cell += 2) {
-    if (cells[cell] !== none) place(cells[cell]!, cells[cell + 1]!, larger)
+    if (cells[cell] !== none) put(cells[cell]!, cells[cell + 1]!, larger)
   }
   return larger
 }
 
-function place(slot: number, word: number, cells: Int32Array): void {
+function put(slot: number, word: number, cells: Int32Array): void {
   let cell = homeOf(word, cells)
   while (cells[cell] !== none) cell = nextCell(cell, cells)
   cells[cell] = slot

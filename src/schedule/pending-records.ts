@@ -186,19 +186,19 @@ export class PendingRecords {
     const heap = this.#heap
     let position = from
     while (position > 0 && this.#isBefore(slot, heap[(position - 1) >> 1]!)) {
-      this.#place(heap[(position - 1) >> 1]!, position)
+      this.#put(heap[(position - 1) >> 1]!, position)
       position = (position - 1) >> 1
     }
     for (let child = 2 * position + 1; child < this.#queuedCount; child = 2 * position + 1) {
       if (child + 1 < this.#queuedCount && this.#isBefore(heap[child + 1]!, heap[child]!)) child++
       if (!this.#isBefore(heap[child]!, slot)) break
-      this.#place(heap[child]!, position)
+      this.#put(heap[child]!, position)
       position = child
     }
-    this.#place(slot, position)
+    this.#put(slot, position)
   }
 
-  #place(slot: number, position: number): void {
+  #put(slot: number, position: number): void {
     this.#heap[position] = slot
     this.#positions[slot] = position
   }

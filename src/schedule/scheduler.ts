@@ -54,8 +54,8 @@ const handoverMs = 250
 const maxBackoffMs = 2000
 /** A timer does not notice that the wall clock was set, so the scheduler also looks at it this often. */
 const clockCheckMs = 10_000
-/** Interval of the checks while a record is due only by a clock that is in doubt. */
-const doubtCheckMs = 250
+/** Interval of the checks while a record is due only by a clock that may be wrong. */
+const untrustedClockCheckMs = 250
 /** Refused records are tried again this often, since their schema may have been registered. */
 const refusedRetryMs = 60_000
 /** Records behind an open transaction may all be new ids. So many of them do not count towards the limit. */
@@ -362,8 +362,8 @@ export class Scheduler {
   #sleep(): void {
     const { ruleTime, platform } = this.#options
     const { nextDueMs } = this.#pending
-    const doubtMs = Math.min(doubtCheckMs, nextDueMs - trustedNow(ruleTime.clock, 'delivery'))
-    const delayMs = Math.max(0, doubtMs, nextDueMs - ruleTime.clock.now())
+    const clockWaitMs = Math.min(untrustedClockCheckMs, nextDueMs - trustedNow(ruleTime.clock, 'delivery'))
+    const delayMs = Math.max(0, clockWaitMs, nextDueMs - ruleTime.clock.now())
     if (delayMs === Number.POSITIVE_INFINITY) return
     const wake = () => this.#wake()
     this.#timers.push(ruleTime.timers.set(Math.min(delayMs, maxTimerMs), wake))

@@ -84,7 +84,7 @@ export class Expiry {
     if (isDueOnDisk()) await expireBefore(expiredOffset)
   }
 
-  /** A check reads the disk and the store. Meanwhile the settings may have changed, or become doubtful. */
+  /** A check reads the disk and the store. Meanwhile the settings may have changed, or may be outdated by now. */
   #isStillDue(judged: ReturnType<TieredReplica['policy']>): boolean {
     const { retentionMs, retentionBytes } = this.#replica.policy()
     const areSame = retentionMs === judged.retentionMs && retentionBytes === judged.retentionBytes

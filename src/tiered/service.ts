@@ -68,7 +68,7 @@ export interface TieringPolicy {
 
 /** A replica on this thread. `replication/` implements it. */
 export interface TieredReplica {
-  /** The partition has other replicas, from which damage can be mended. */
+  /** The partition has other replicas, from which damage can be patched. */
   readonly hasCopies?: boolean
   readonly log: TieredLog
   /** Raised by the controller each time that tiering is switched on. */

@@ -15,7 +15,7 @@ const [firstHalf, secondHalf] = [lines.slice(0, 30), lines.slice(30)]
 const [doomedLine, nextLine] = ['line 45', 'line 46']
 const topics = ['in', 'out']
 const slow = { timeout: 3 * patienceMs }
-const patiently = { timeout: patienceMs, interval: 200 }
+const retryingWhileBusy = { timeout: patienceMs, interval: 200 }
 
 describeWithPeer('all-apps', 'exactly once', () => {
   test("Flink's KafkaSink fails and is restored from a checkpoint", slow, async () => {
@@ -25,7 +25,7 @@ describeWithPeer('all-apps', 'exactly once', () => {
     await writeLines(broker.bootstrapServers, 'in', firstHalf)
     await expectCommitted(broker, job, firstHalf)
     await writeLines(broker.bootstrapServers, 'in', secondHalf)
-    await expect.poll(() => timesWritten(broker, 'out', doomedLine), patiently).toBe(1)
+    await expect.poll(() => timesWritten(broker, 'out', doomedLine), retryingWhileBusy).toBe(1)
     job.endInput()
     await expectCommitted(broker, job, lines)
     expect(await timesWritten(broker, 'out', doomedLine)).toBe(2)
@@ -42,10 +42,12 @@ describeWithPeer('all-apps', 'exactly once', () => {
     const worker = [logRest, 'org.apache.kafka.connect.cli.ConnectDistributed', settings]
     await using first = startJava('connect', folder.path, [`-Dhold=${nextLine}`, ...worker])
     await first.until(({ stderr }) => stderr.includes('REST resources initialized'), 'the worker serves', patienceMs)
-    await expect.poll(async () => `${await putFileSource(url, file)}\n${first.stderr}`, patiently).toMatch(/^20[01] /)
+    await expect
+      .poll(async () => `${await putFileSource(url, file)}\n${first.stderr}`, retryingWhileBusy)
+      .toMatch(/^20[01] /)
     await expectCommitted(broker, first, firstHalf)
     await appendFile(file, asText(secondHalf))
-    await expect.poll(() => timesWritten(broker, 'out', doomedLine), patiently).toBeGreaterThan(0)
+    await expect.poll(() => timesWritten(broker, 'out', doomedLine), retryingWhileBusy).toBeGreaterThan(0)
     await kill(first)
     await using second = startJava('connect', folder.path, worker)
     await expectCommitted(broker, second, lines)

@@ -189,9 +189,9 @@ async function startLoad({ cluster }: QueueAdmin): Promise<AsyncDisposable> {
 }
 
 async function endOffsets({ cluster }: QueueAdmin): Promise<number[]> {
-  const places = partitions.map((partition) => ({ topic: 'events', partition }))
-  const offsets = await listOffsets(cluster, places, latest)
-  return places.map((place) => offsets.get(partitionName(place))!)
+  const topicPartitions = partitions.map((partition) => ({ topic: 'events', partition }))
+  const offsets = await listOffsets(cluster, topicPartitions, latest)
+  return topicPartitions.map((topicPartition) => offsets.get(partitionName(topicPartition))!)
 }
 
 async function committedOffsets({ cluster }: QueueAdmin): Promise<(number | undefined)[]> {

@@ -23,7 +23,9 @@ describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
     const paths = [...codeSpans(text)].filter(
       (span) => isPath(span) && !initFiles.includes(span) && !text.includes(` file=${span}\n`),
     )
-    expect(paths.filter((path) => !places.some((place) => exists(join(root, place, path))))).toEqual([])
+    expect(
+      paths.filter((path) => !topicPartitions.some((topicPartition) => exists(join(root, topicPartition, path)))),
+    ).toEqual([])
   })
 
   test('links only to files and headings that exist', () => {
@@ -133,7 +135,7 @@ test('each invariant names the test behind it', () => {
 })
 
 /** Paths are said from the root, or from src/ or test/. */
-const places = ['', 'src', 'test']
+const topicPartitions = ['', 'src', 'test']
 
 /** The texts between backticks, of lines that are not in a block of code. */
 function* codeSpans(text: string): Iterable<string> {

@@ -4,7 +4,7 @@ import { apis, ErrorCode, type FetchRequest, type FetchResponse, type MessageInp
 import {
   type AskedPartition,
   anyReplicaReader,
-  byPlace,
+  byTurn,
   type FetchAnswer,
   type FetchChanges,
   type FetchedPartition,
@@ -236,7 +236,7 @@ async function answerIncremental(
   let last: TopicAnswer | undefined
   let lastName = ''
   let next = 0
-  const told = asked === readable ? partitions : [...new Set([...asked, ...partitions])].sort(byPlace)
+  const told = asked === readable ? partitions : [...new Set([...asked, ...partitions])].sort(byTurn)
   for (const each of told) {
     const isFound = isKnown(each)
     const unread = isFound || mayRead === never ? denied : unknownTopicId
@@ -263,7 +263,7 @@ const never = () => false
 function readPermission(request: FetchRequest, { permissions, apiVersion }: DataContext): (topic: string) => boolean {
   if (permissions === unrestricted) return always
   if (replicaOf(request, apiVersion) >= 0) return permissions.authorize('clusterAction', 'cluster') ? always : never
-  // A broker that mends its log reads as a consumer does.
+  // A broker that repairs its log reads as a consumer does.
   if (replicaOf(request, apiVersion) === anyReplicaReader && permissions.authorize('clusterAction', 'cluster'))
     return always
   // A session may have thousands of partitions of a few topics.

@@ -66,7 +66,7 @@ interface Found {
 }
 
 /** Maximum wait for a starting coordinator, and the polling interval. */
-const patienceMs = 3000
+const coordinatorWaitMs = 3000
 const lookAgainMs = 10
 
 /** The answers of a coordinator that is about to lead, or is loading. */
@@ -118,7 +118,7 @@ function findShareCoordinator(key: string, context: RequestContext): Found | Pro
 
 async function findLeader(topic: string, key: string, context: RequestContext): Promise<Found> {
   const { clock } = context.services.platform
-  const deadlineMs = clock.monotonic() + patienceMs
+  const deadlineMs = clock.monotonic() + coordinatorWaitMs
   if (!(await hasTopic(topic, context))) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   for (;;) {
     if (await mayBeReplaced(topic, key, context)) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)

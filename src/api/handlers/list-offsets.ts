@@ -16,7 +16,7 @@ import { inTurns } from '../limits/in-turns.ts'
  *
  *   2  isolation level     4  leader epochs     6  flexible     10  timeout
  *
- * Times below zero stand for places in the log; each is known from one version on (`places`), and before it gets
+ * Times below zero stand for positions in the log; each is known from one version on (`specials`), and before it gets
  * UNSUPPORTED_VERSION for its partition. A partition that is asked for twice gets INVALID_REQUEST each time. Nothing found for a time is no error: offset, timestamp and epoch are -1.
  * A look-up by time in tiered storage gets REQUEST_TIMED_OUT after the request's timeout or `remote.list.offsets.request.timeout.ms`.
  *
@@ -75,12 +75,12 @@ function distinctPartitions(topics: ListOffsetsRequest['topics']) {
   return { asked, counts }
 }
 
-interface Place {
+interface SpecialTime {
   readonly sinceVersion: number
   readonly target: Extract<ListOffsetRequest['target'], string>
 }
 
-const places: ReadonlyMap<bigint, Place> = new Map([
+const specials: ReadonlyMap<bigint, SpecialTime> = new Map([
   [-1n, { sinceVersion: 1, target: 'latest' }],
   [-2n, { sinceVersion: 1, target: 'earliest' }],
   [-3n, { sinceVersion: 7, target: 'max-timestamp' }],
@@ -99,8 +99,8 @@ async function listOffset(
   context: RequestContext,
 ): Promise<PartitionAnswer> {
   const { partitionIndex, timestamp, currentLeaderEpoch } = asked
-  const place = timestamp < 0n ? places.get(timestamp) : undefined
-  if (timestamp < 0n && (place === undefined || context.apiVersion < place.sinceVersion)) {
+  const special = timestamp < 0n ? specials.get(timestamp) : undefined
+  if (timestamp < 0n && (special === undefined || context.apiVersion < special.sinceVersion)) {
     return nothingFound(partitionIndex, ErrorCode.UNSUPPORTED_VERSION)
   }
   const outcome = await context.services.replicas.listOffset({
@@ -112,7 +112,7 @@ async function listOffset(
     anyReplica: replicaId === debuggingReplicaId,
     // Describe is enough for an offset, but only a broker may make a leader delete records.
     needsRetention: needsRetention && replicaId >= 0 && context.permissions.has('clusterAction', 'cluster'),
-    target: place?.target ?? { timestampMs: Number(timestamp) },
+    target: special?.target ?? { timestampMs: Number(timestamp) },
     timeoutMs: timeoutMs > 0 ? timeoutMs : undefined,
   })
   if (!outcome.ok) {

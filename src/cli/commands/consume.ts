@@ -12,7 +12,7 @@ import {
   matchingTopics,
   missingText,
   parseFroms,
-  placesAllowed,
+  positionsAllowed,
   type Range,
   startingOffsets,
   startingOffsetsEach,
@@ -142,7 +142,7 @@ const shareStarts = new Map<string | undefined, 'earliest' | 'latest'>([
 
 function fromsOf(option: string, text: string): Froms {
   const froms = parseFroms(text, Date.now())
-  if (froms === undefined) throw new UsageError(`${option} ${text}: expected ${placesAllowed}`)
+  if (froms === undefined) throw new UsageError(`${option} ${text}: expected ${positionsAllowed}`)
   return froms
 }
 
@@ -172,14 +172,19 @@ async function createReading(
     const { group: groupId, commit: commits } = options
     return new GroupReader(cluster, { groupId, topics, from: from.all, untilEnd, commits, handlers })
   }
-  const places = await wantedPlaces(cluster, topics, from, options)
+  const topicPartitions = await wantedPartitions(cluster, topics, from, options)
   if (options.last !== undefined) {
-    return tailReader(cluster, await startingOffsets(cluster, places, { kind: 'beginning' }), options.last, handlers)
+    return tailReader(
+      cluster,
+      await startingOffsets(cluster, topicPartitions, { kind: 'beginning' }),
+      options.last,
+      handlers,
+    )
   }
-  const ranges = await startingOffsetsEach(cluster, places, from)
+  const ranges = await startingOffsetsEach(cluster, topicPartitions, from)
   const beyond = beyondEndText(from, ranges)
   if (beyond !== undefined) note(`rookery: ${beyond}`)
-  const ends = until === undefined ? undefined : await startingOffsetsEach(cluster, places, until)
+  const ends = until === undefined ? undefined : await startingOffsetsEach(cluster, topicPartitions, until)
   const endBy = new Map(ends?.map((range) => [partitionName(range), range.nextOffset]))
   const starts = ranges.map((range): Range => {
     const endOffset = untilEnd || until !== undefined ? range.endOffset : Number.POSITIVE_INFINITY
@@ -189,13 +194,13 @@ async function createReading(
 }
 
 /** The partitions that `--partition` and `--from` name, or all. Throws `UsageError` for one that isn't there. */
-async function wantedPlaces(
+async function wantedPartitions(
   cluster: Cluster,
   topics: readonly string[],
   from: Froms,
   options: ConsumeOptions,
 ): Promise<readonly TopicPartition[]> {
-  const places: TopicPartition[] = []
+  const topicPartitions: TopicPartition[] = []
   for (const topic of topics) {
     const { partitions } = await cluster.topic(topic)
     const named = [...(options.partition ?? []), ...('all' in from ? [] : from.byPartition.keys())]
@@ -205,10 +210,10 @@ async function wantedPlaces(
     }
     for (const { partition } of partitions) {
       const isNamed = options.partition?.includes(partition) ?? true
-      if (isNamed && fromOf(from, partition) !== undefined) places.push({ topic, partition })
+      if (isNamed && fromOf(from, partition) !== undefined) topicPartitions.push({ topic, partition })
     }
   }
-  return places
+  return topicPartitions
 }
 
 function printFunction(options: ConsumeOptions): (record: PrintedRecord) => Uint8Array {
@@ -275,8 +280,10 @@ class Printer implements FetcherHandlers {
     return taken
   }
 
-  onOutOfRange(place: TopicPartition, fetchOffset: number, resumeOffset: number): void {
-    note(`rookery: Offset ${fetchOffset} is out of range for ${partitionName(place)}: resuming from ${resumeOffset}`)
+  onOutOfRange(topicPartition: TopicPartition, fetchOffset: number, resumeOffset: number): void {
+    note(
+      `rookery: Offset ${fetchOffset} is out of range for ${partitionName(topicPartition)}: resuming from ${resumeOffset}`,
+    )
   }
 
   /** Call after the last record. */

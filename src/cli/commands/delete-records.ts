@@ -9,7 +9,7 @@ import {
   missingPartition,
   missingText,
   parseFroms,
-  placesAllowed,
+  positionsAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
@@ -32,7 +32,7 @@ interface Deletion extends TopicPartition {
 /** Shows the new first offset of each partition, and deletes the records below it only on request. */
 export async function deleteRecordsBefore(topics: readonly string[], options: DeleteRecordsOptions): Promise<void> {
   const before = parseFroms(options.before, Date.now())
-  if (before === undefined) throw new UsageError(`--before ${options.before}: expected ${placesAllowed}`)
+  if (before === undefined) throw new UsageError(`--before ${options.before}: expected ${positionsAllowed}`)
   const executed = options.execute === true
   await withCluster(options, async (cluster) => {
     const partitions = await planDeletions(cluster, topics, before, options.partition)
@@ -66,20 +66,21 @@ async function planDeletions(
   only: readonly number[] | undefined,
 ): Promise<Deletion[]> {
   await cluster.tryConfirmView([...new Set(topics)])
-  const places: TopicPartition[] = []
+  const topicPartitions: TopicPartition[] = []
   for (const topic of new Set(topics)) {
     const { partitions } = await cluster.topic(topic)
     const missing = missingPartition(before, partitions.length) ?? only?.find((each) => each >= partitions.length)
     if (missing !== undefined) throw new UsageError(missingText(topic, missing, partitions.length))
-    for (const { partition } of partitions) if (only?.includes(partition) ?? true) places.push({ topic, partition })
+    for (const { partition } of partitions)
+      if (only?.includes(partition) ?? true) topicPartitions.push({ topic, partition })
   }
-  const firsts = await listOffsets(cluster, places, earliest)
-  const ranges = await startingOffsetsEach(cluster, places, before)
+  const firsts = await listOffsets(cluster, topicPartitions, earliest)
+  const ranges = await startingOffsetsEach(cluster, topicPartitions, before)
   // Such an offset is a mistake, and capping it would delete everything.
   const beyond = beyondEndText(before, ranges)
   if (beyond !== undefined) throw new UsageError(beyond)
-  return ranges.map(({ nextOffset, endOffset, ...place }) => {
-    const firstOffset = firsts.get(partitionName(place)) ?? 0
-    return { ...place, firstOffset, newFirstOffset: Math.max(firstOffset, nextOffset), endOffset }
+  return ranges.map(({ nextOffset, endOffset, ...topicPartition }) => {
+    const firstOffset = firsts.get(partitionName(topicPartition)) ?? 0
+    return { ...topicPartition, firstOffset, newFirstOffset: Math.max(firstOffset, nextOffset), endOffset }
   })
 }

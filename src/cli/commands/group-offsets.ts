@@ -6,9 +6,9 @@ import {
   type Froms,
   type OffsetReset,
   parseFroms,
-  placesAllowed,
   planCopy,
   planReset,
+  positionsAllowed,
   shiftedReset,
 } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
@@ -50,7 +50,7 @@ function targetOf({ to, shiftBy }: ResetOptions): Froms {
   if (shiftBy !== undefined) return { all: { kind: 'beginning' } } // as `shiftedReset` needs it
   if (to === undefined) throw new UsageError('No new offsets given: use --to or --shift-by')
   const target = parseFroms(to, Date.now())
-  if (target === undefined) throw new UsageError(`--to ${to}: expected ${placesAllowed}`)
+  if (target === undefined) throw new UsageError(`--to ${to}: expected ${positionsAllowed}`)
   return target
 }
 

@@ -186,13 +186,13 @@ function membersText({ type, members }: GroupDescription): string {
 
 function waitText({ memberId, clientId, host, partitions, targetPartitions }: DescribedMember): string {
   const kept = new Set(targetPartitions?.map(partitionName))
-  const held = partitionsText(partitions.filter((place) => !kept.has(partitionName(place))))
+  const held = partitionsText(partitions.filter((topicPartition) => !kept.has(partitionName(topicPartition))))
   const action = held === null ? 'send a heartbeat' : `release ${held}`
   return `${printable(`The rebalance waits for member ${memberId} (${clientId}@${host}) to ${action}`)}\n`
 }
 
 /** `orders:0,1 refunds:2` */
-function partitionsText(places: readonly TopicPartition[]): string | null {
-  const topics = groupByTopic(places).map(([topic, numbers]) => `${topic}:${numbers}`)
+function partitionsText(topicPartitions: readonly TopicPartition[]): string | null {
+  const topics = groupByTopic(topicPartitions).map(([topic, numbers]) => `${topic}:${numbers}`)
   return topics.join(' ') || null
 }

@@ -11,7 +11,7 @@ import {
   type Placement,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { stakesOf, stakesText } from '../cluster-changes/election-stakes.ts'
+import { previewsOf, previewText } from '../cluster-changes/election-preview.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { confirmed, note, show } from '../terminal/output.ts'
@@ -44,12 +44,12 @@ export async function elect(patterns: readonly string[], options: ElectOptions):
       const isNamed = (topic: string, partition: number) =>
         patterns.length === 0 || (topics.has(topic) && (only?.includes(partition) ?? true))
       const offline = await offlinePartitions(cluster, isNamed)
-      const stakes = stakesOf(
+      const previews = previewsOf(
         offline,
         (await findWaits(cluster)).flatMap(({ partitions }) => partitions),
       )
-      if (dryRun) return await show(options, stakes, () => stakesText(stakes))
-      if (stakes.length > 0) note(stakesText(stakes))
+      if (dryRun) return await show(options, previews, () => previewText(previews))
+      if (previews.length > 0) note(previewText(previews))
       const which = offline.length === 0 ? '' : ` of ${someOf(offline)}`
       if (
         !(await confirmed(

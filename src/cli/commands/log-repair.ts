@@ -74,7 +74,7 @@ function effectText(repair: PartitionRepair, is: string, keptIn: string): string
     return 'If the partition has other replicas, start the node: it copies them. Otherwise name its topic with --topic-id TOPIC=ID; rookery kafka-topics --describe shows the id'
   if (repair.action === 'identify') return `No records go: the file ${is} written with topic id ${repair.topicId}`
   if (repair.action === 'leave')
-    return 'No records go: tiered storage has this segment, and the running node mends it from there'
+    return 'No records go: tiered storage has this segment, and the running node repairs it from there'
   const afterLoss =
     'The running node copies the records from another replica. If no replica has them, give them up with --accept-loss'
   if (repair.action === 'accept') return `Nothing is cut. ${afterLoss}`

@@ -184,8 +184,8 @@ function reportText(findings: Findings): string {
 }
 
 function findingText({ level, file, position, message }: Finding): string {
-  const place = position === undefined ? file : `${file} at ${position}`
-  return printable(`${level === 'fault' ? 'FAULT' : 'NOTE '} ${place}: ${message}`)
+  const location = position === undefined ? file : `${file} at ${position}`
+  return printable(`${level === 'fault' ? 'FAULT' : 'NOTE '} ${location}: ${message}`)
 }
 
 function isDamaged(each: DumpedBatch | DumpedRest): boolean {

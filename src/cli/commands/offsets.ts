@@ -7,7 +7,7 @@ import {
   missingPartition,
   missingText,
   parseFroms,
-  placesAllowed,
+  positionsAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
@@ -27,22 +27,22 @@ interface PartitionOffsets extends TopicPartition {
   readonly offset?: number | null
 }
 
-/** The first and the next offset of each partition, and the one that a place or a time means. */
+/** The first and the next offset of each partition, and the one that a position or a time means. */
 export async function offsets(topic: string, options: OffsetsOptions): Promise<void> {
   const at = options.at === undefined ? undefined : parseFroms(options.at, Date.now())
   if (options.at !== undefined && at === undefined) {
-    throw new UsageError(`--at ${options.at}: expected ${placesAllowed}`)
+    throw new UsageError(`--at ${options.at}: expected ${positionsAllowed}`)
   }
   await withCluster(options, async (cluster) => {
     const { partitions } = await cluster.topic(topic)
-    const places = partitions.map(({ partition }) => ({ topic, partition }))
+    const topicPartitions = partitions.map(({ partition }) => ({ topic, partition }))
     const missing = at === undefined ? undefined : missingPartition(at, partitions.length)
     if (missing !== undefined) throw new UsageError(missingText(topic, missing, partitions.length))
-    const firsts = await listOffsets(cluster, places, earliest)
-    const ends = await listOffsets(cluster, places, latest)
-    const ranges = at === undefined ? [] : await startingOffsetsEach(cluster, places, at)
+    const firsts = await listOffsets(cluster, topicPartitions, earliest)
+    const ends = await listOffsets(cluster, topicPartitions, latest)
+    const ranges = at === undefined ? [] : await startingOffsetsEach(cluster, topicPartitions, at)
     const offsetBy = new Map(ranges.map((range) => [range.partition, range.nextOffset]))
-    const rows = places.map(({ partition }): PartitionOffsets => {
+    const rows = topicPartitions.map(({ partition }): PartitionOffsets => {
       const firstOffset = firsts.get(partitionName({ topic, partition })) ?? 0
       const endOffset = ends.get(partitionName({ topic, partition })) ?? 0
       const offset = offsetBy.get(partition) ?? null

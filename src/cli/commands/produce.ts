@@ -42,7 +42,7 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   checkOptions(options)
   const schedule = scheduledLines(options)
   const parsePlain = await withSchemas(lineParser(options), topic, options)
-  const parse: LineParser = schedule === undefined ? parsePlain : (line) => schedule(parsePlain(line), line.place)
+  const parse: LineParser = schedule === undefined ? parsePlain : (line) => schedule(parsePlain(line), line.location)
   const input = await openLineInput(options.file)
   const summary = input.isRegularFile ? await checkFile(options, parse).finally(clearProgress) : undefined
   await withCluster(options, async (cluster) => {
@@ -56,7 +56,7 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
     }
     if (summary !== undefined) {
       producer.checkPartition(summary.highestPartition)
-      if (summary.largest !== undefined) await producer.checkSize(summary.largest.record, summary.largest.place)
+      if (summary.largest !== undefined) await producer.checkSize(summary.largest.record, summary.largest.location)
     }
     if (input.stream === process.stdin && process.stdin.isTTY)
       note(`Each line becomes a record in ${topic}; press Ctrl-D to finish`)
@@ -112,9 +112,9 @@ function lineParser(options: ProduceOptions): LineParser {
   const key = options.key === undefined ? null : parseData(Buffer.from(options.key), keyFormat, '--key')
   const format: LineFormat = { keySeparator, key, keyFormat, valueFormat, nullText, headers, now: Date.now }
   const read = options.json === true ? parseJsonLine : parseTextLine
-  return ({ bytes, place }) => {
+  return ({ bytes, location }) => {
     try {
-      const { record, partition } = read(bytes, place, format)
+      const { record, partition } = read(bytes, location, format)
       return { record, partition: options.partition ?? partition }
     } catch (error) {
       // A blank line is a value where the format allows that, and is skipped elsewhere.
@@ -137,7 +137,7 @@ async function withSchemas(parse: LineParser, topic: string, options: ProduceOpt
     const parsed = parse(line)
     if (parsed === undefined) return undefined
     const record = { ...parsed.record }
-    for (const part of parts) record[part] &&= encoders[part]!(Buffer.from(record[part]), line.place)
+    for (const part of parts) record[part] &&= encoders[part]!(Buffer.from(record[part]), line.location)
     // A copied header would name another schema than the one that was used here.
     record.headers = filterHeaders(record.headers ?? [], (key) => parts.every((part) => key !== `__${part}_schema_id`))
     return { ...parsed, record }
@@ -166,7 +166,7 @@ async function checkFile(options: ProduceOptions, parse: LineParser): Promise<Fi
       if (parsed === undefined) continue
       if (isAllUtf8 && !isUtf8(line.bytes)) {
         isAllUtf8 = false
-        note(`rookery: ${line.place} is not UTF-8: its bytes are stored unchanged`)
+        note(`rookery: ${line.location} is not UTF-8: its bytes are stored unchanged`)
       }
       summary.highestPartition = Math.max(summary.highestPartition, parsed.partition ?? 0)
       if (line.bytes.length > (summary.largest?.bytes.length ?? 0)) summary.largest = { ...line, ...parsed }

@@ -68,7 +68,7 @@ function planLines(nodeId: number, plan: RescueResult): string[] {
     ...plan.unreached.map(({ address, reason }) => `  No response  ${address}: ${reason}`),
     `  Last entry   epoch ${lastEntry.epoch}, offset ${lastEntry.offset} (${plan.unconfirmedEntries} not known to be committed)`,
     `  Last record  ${lastMs === null ? 'none' : `${timeText(lastMs)} (${agoText(lastMs)})`}`,
-    ...plan.unread.map((place) => `  Not read     ${place}`),
+    ...plan.unread.map((location) => `  Not read     ${location}`),
     `  Topics       ${listed(plan.topics)}`,
     `  In sync      ${counted(plan.partitionsInSync, 'partition')} on surviving nodes, as of that entry`,
     '',

@@ -126,8 +126,8 @@ export async function start(path: string, options: StartOptions): Promise<void> 
 async function planWarnings(cluster: Cluster, { placements, folders }: Plan): Promise<string[]> {
   // Of all topics, because a missing one would fail the check, and the rest of the plan would still be started.
   const layout = await readLayout(cluster, null)
-  const tooLarge = (place: string, partitions: readonly TopicPartition[]) =>
-    `The plan needs more space than is free ${place}, for ${someOf(partitions.map(nameOf))}. A full disk stops all replicas on it`
+  const tooLarge = (location: string, partitions: readonly TopicPartition[]) =>
+    `The plan needs more space than is free ${location}, for ${someOf(partitions.map(nameOf))}. A full disk stops all replicas on it`
   const ofBrokers = brokersWithoutRoom(layout, placements).map((id) =>
     tooLarge(
       `on broker ${id}`,
@@ -136,7 +136,7 @@ async function planWarnings(cluster: Cluster, { placements, folders }: Plan): Pr
   )
   const ofFolders = [...Map.groupBy(folders, ({ broker, path }) => `in ${path} of broker ${broker}`)]
     .filter(([, replicas]) => !fitsFolder(layout, replicas))
-    .map(([place, replicas]) => tooLarge(place, replicas))
+    .map(([location, replicas]) => tooLarge(location, replicas))
   return [...ofBrokers, ...ofFolders, ...(await reassignmentWarnings(cluster, placements))]
 }
 

@@ -101,8 +101,8 @@ export async function get(
         .call<Version>('GET', `${pathOf(subject)}/versions/${version ?? 'latest'}${deletedQuery(options)}`)
         .catch(withRemedy(subject)))
   const { id = options.id, schemaType = 'AVRO', references = [], schema } = found
-  const place = { subject: found.subject ?? null, version: found.version ?? null }
-  await show(options, { ...place, id, schemaType, references, schema }, () => {
+  const origin = { subject: found.subject ?? null, version: found.version ?? null }
+  await show(options, { ...origin, id, schemaType, references, schema }, () => {
     if (references.length > 0) note(`References: ${references.map(referenceText).join(', ')}`)
     const text = schemaType === 'PROTOBUF' ? schema.trimEnd() : indented(schema)
     return `${isTerminal() ? printableLines(text) : text}\n`
@@ -132,8 +132,8 @@ export async function add(subject: string, file: string, options: FileOptions): 
   // Older registries return only the id.
   const version = added.version ?? (await post<Version>(path)).version
   await show(options, { subject, version, id: added.id, created: known === undefined }, () => {
-    const place = `version ${version} of subject ${printable(subject)}, with id ${added.id}`
-    return known === undefined ? `Added ${place}\n` : `The schema is already ${place}\n`
+    const origin = `version ${version} of subject ${printable(subject)}, with id ${added.id}`
+    return known === undefined ? `Added ${origin}\n` : `The schema is already ${origin}\n`
   })
 }
 

@@ -106,8 +106,8 @@ function quorumLines({ quorumVoters, quorumBootstrapServers, nodeId, roles, isAl
     return [`  Cluster  broker ${nodeId}, coordinated by ZooKeeper at ${values.zookeeperConnect}`]
   if (isAlone) return []
   const voters = quorumVoters.map((voter) => `${voter.nodeId}@${addressText(voter)}`)
-  const places = voters.length > 0 ? voters : quorumBootstrapServers.map(addressText)
-  return [`  Quorum   ${roles.controller ? `node ${nodeId} of` : `broker ${nodeId}, led by`} ${places.join(', ')}`]
+  const addresses = voters.length > 0 ? voters : quorumBootstrapServers.map(addressText)
+  return [`  Quorum   ${roles.controller ? `node ${nodeId} of` : `broker ${nodeId}, led by`} ${addresses.join(', ')}`]
 }
 
 function foldersOf(config: ParsedConfig): string[] {

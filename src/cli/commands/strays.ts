@@ -46,7 +46,7 @@ async function findLogs(options: FindOptions, cluster: Cluster | undefined) {
   const paths = (options.dir ?? []).map((path) => resolve(path))
   const local = await logsInDirectories(createRealPlatform(), paths)
   const remote = cluster && asksBrokers(options) ? await logsAtBrokers(cluster, options.broker) : undefined
-  const places = [...(remote?.brokerIds.length ? [brokersText(remote.brokerIds)] : []), ...paths]
+  const locations = [...(remote?.brokerIds.length ? [brokersText(remote.brokerIds)] : []), ...paths]
   if (remote?.withoutCuts.length) {
     note(
       `Cut records on ${brokersText(remote.withoutCuts)} are left out, because of an earlier release. Use --dir there`,
@@ -54,7 +54,7 @@ async function findLogs(options: FindOptions, cluster: Cluster | undefined) {
   }
   const logs = selectTimes([...(remote?.logs ?? []), ...local], options.at)
   const seesAll = remote?.seesAll === true && logs.length === remote.logs.length + local.length
-  return { logs, seesAll, unseen: remote?.unseen ?? [], places: places.join(', ') }
+  return { logs, seesAll, unseen: remote?.unseen ?? [], locations: locations.join(', ') }
 }
 
 function selectTimes(logs: readonly FoundLog[], times: readonly string[] | undefined): readonly FoundLog[] {
@@ -105,7 +105,7 @@ const inOrder = (a: Row, b: Row) =>
   a.topic.localeCompare(b.topic) || a.partition - b.partition || (a.brokerId ?? -1) - (b.brokerId ?? -1)
 
 export async function list(topics: readonly string[], options: FindOptions): Promise<void> {
-  const { logs, unseen, places } = await withClusterIfAsked(options, (cluster) => findLogs(options, cluster))
+  const { logs, unseen, locations } = await withClusterIfAsked(options, (cluster) => findLogs(options, cluster))
   const isSelected = selectorOf(topics)
   const rows = logs.flatMap((log) => (log.discard && isSelected(log.topic) ? rowOf(log) : [])).sort(inOrder)
   const columns = [
@@ -115,7 +115,7 @@ export async function list(topics: readonly string[], options: FindOptions): Pro
     { title: 'KIND', value: (row: Row) => row.kind },
     { title: 'FIRST OFFSET', value: (row: Row) => row.firstOffset },
   ]
-  await show(options, rows, () => (rows.length === 0 ? `No set-aside logs on ${places}\n` : table(columns, rows)))
+  await show(options, rows, () => (rows.length === 0 ? `No set-aside logs on ${locations}\n` : table(columns, rows)))
   if (rows.some(({ kind }) => kind === 'log')) note('`rookery strays refill` brings the records of whole logs back')
   if (rows.some(({ kind }) => kind === 'cut-records'))
     note(`${refillInto} copies cut records to a new topic, where you can read them`)
@@ -138,7 +138,7 @@ export async function refill(topics: readonly string[], options: RefillOptions):
   const own = [...settings.keys()].find((key) => key.startsWith('mirror.'))
   if (own !== undefined) throw new UsageError(`--config ${own}: a refill sets the mirror.* keys itself`)
   const work = async (target: Cluster, store?: ObjectStore) => {
-    const { logs, unseen, places } = await findLogs(options, target)
+    const { logs, unseen, locations } = await findLogs(options, target)
     if (unseen.length > 0 && options.broker === undefined) {
       const way = 'Bring it back, or name the brokers to use with --broker. Nothing was changed'
       throw new MirrorError(`${unseen[0]}. It may have the newest records. ${way}`)
@@ -159,7 +159,7 @@ export async function refill(topics: readonly string[], options: RefillOptions):
     if (options.execute !== true) {
       const groups = groupIdsOf(plan.groups)
       const remarks = [
-        `Logs were looked for on ${places}`,
+        `Logs were looked for on ${locations}`,
         ...listed('Groups whose offsets are missing', groups),
         ...storeHints(plan, store),
         ...plan.leftOut,
@@ -312,7 +312,7 @@ export interface DiscardOptions extends FindOptions {
 export async function discard(topics: readonly string[], options: DiscardOptions): Promise<void> {
   const { topicId, acceptLoss: acceptsLoss = false, execute: executed = false } = options
   await withClusterIfAsked(options, async (target) => {
-    const { logs, seesAll, unseen, places } = await findLogs(options, target)
+    const { logs, seesAll, unseen, locations } = await findLogs(options, target)
     const plan = await planDiscard({ target, logs, seesAll, topics, topicId, acceptsLoss, onWarning })
     const lost = plan.flatMap(({ log, state, isChosen }) => (isChosen && state !== 'present' ? log : []))
     if (executed && lost.length > 0 && topics.length === 0 && topicId === undefined && options.yes !== true) {
@@ -329,7 +329,7 @@ export async function discard(topics: readonly string[], options: DiscardOptions
       { title: 'RESULT', value: ({ isChosen }: (typeof rows)[number]) => (isChosen ? verb : 'kept') },
     ]
     await show(options, { executed, logs: rows }, () =>
-      rows.length === 0 ? `No set-aside logs on ${places}\n` : table(columns, rows),
+      rows.length === 0 ? `No set-aside logs on ${locations}\n` : table(columns, rows),
     )
     const kept = rows.filter(({ isChosen }) => !isChosen)
     // Every rescue leaves such a copy, so keeping it is no failure.

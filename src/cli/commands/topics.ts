@@ -170,10 +170,10 @@ export async function describe(patterns: readonly string[], options: DescribeOpt
     for (const name of await matchingTopics(cluster, patterns.length === 0 ? ['*'] : patterns)) {
       topics.push(await describeTopic(cluster, name, { allConfigs: options.all === true }))
     }
-    const places = topics.flatMap(({ name, partitions }) =>
+    const topicPartitions = topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partition }) => ({ topic: name, partition })),
     )
-    const sizes = await sizesForListing(cluster, places)
+    const sizes = await sizesForListing(cluster, topicPartitions)
     const holders = await findRetentionHolders(cluster, topics)
     const sized = topics.map((topic): SizedTopic => {
       const placeOf = ({ partition }: { partition: number }) => ({ topic: topic.name, partition })

@@ -149,10 +149,10 @@ async function describeKnown(cluster: Cluster, ids: readonly string[]): Promise<
 async function search(cluster: Cluster, { topic: names, idle }: ListOptions): Promise<readonly HangingTransaction[]> {
   const topics =
     names === undefined ? await cluster.allTopics() : await Promise.all(names.map((name) => cluster.topic(name)))
-  const places = topics.flatMap(({ name, partitions }) =>
+  const topicPartitions = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partition }) => ({ topic: name, partition })),
   )
-  return await findHanging(cluster, places, idle * 60_000)
+  return await findHanging(cluster, topicPartitions, idle * 60_000)
 }
 
 function hangingText(hanging: readonly HangingTransaction[], { idle }: ListOptions): string {

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { CopyOptions, ResetOptions } from '../commands/group-offsets.ts'
 import type * as groupCommands from '../commands/groups.ts'
 import type { ImportOptions } from '../commands/import-zookeeper.ts'
-import { collectList, collectNumbers, connected, placesOption, skipsQuestion } from '../options.ts'
+import { collectList, collectNumbers, connected, positionsOption, skipsQuestion } from '../options.ts'
 
 export function addGroups(program: Command): void {
   const groups = program
@@ -30,7 +30,7 @@ export function addGroups(program: Command): void {
       .command('reset-offsets')
       .description('preview new offsets for a group, and commit them with --execute')
       .argument('<group>')
-      .option('--to <place>', `${placesOption}, within each partition`)
+      .option('--to <place>', `${positionsOption}, within each partition`)
       .addOption(
         new Option('--shift-by <count>', 'move each committed offset forward, or back if negative')
           .argParser(signedNumber)

@@ -9,7 +9,7 @@ import {
   collectNumbers,
   compression,
   connected,
-  placesOption,
+  positionsOption,
   topicPatterns,
   wholeNumber,
 } from '../options.ts'
@@ -59,7 +59,7 @@ export function addConsume(program: Command): void {
     .command('consume')
     .description('print records as they arrive, until Ctrl-C')
     .argument('<topics...>', topicPatterns, collectList)
-    .option('--from <place>', `${placesOption} (default: latest; with --exit or --until: beginning)`)
+    .option('--from <place>', `${positionsOption} (default: latest; with --exit or --until: beginning)`)
     .option('--until <place>', 'stop before this offset or time, or at the end if that comes first')
     .option('--last <count>', 'print this many of the newest records in timestamp order, then stop', wholeNumber(1))
     .option('-p, --partition <number>', 'only this partition; repeatable', collectNumbers)

@@ -60,7 +60,7 @@ export function addLeaders(program: Command): void {
   )
     .option('-p, --partition <number>', 'only this partition of each topic; repeatable', collectNumbers)
     .option('--unclean', 'for partitions without a leader, elect any live replica, even if records are lost')
-    .option('--dry-run', 'with --unclean: only show the records at stake')
+    .option('--dry-run', 'with --unclean: only show the records that may be lost')
     .option('-y, --yes', skipsQuestion)
     .action(async (names: string[], options: ElectOptions) =>
       (await import('../commands/leaders.ts')).elect(names, options),

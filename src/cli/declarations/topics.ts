@@ -10,7 +10,7 @@ import {
   collectNumbers,
   connected,
   moving,
-  placesOption,
+  positionsOption,
   skipsQuestion,
   topicPatterns,
   wholeNumber,
@@ -97,7 +97,7 @@ export function addTopics(program: Command): void {
       .description('preview the deletion of the oldest records, and delete them with --execute')
       .argument('<topics...>', 'topic names', collectList),
   )
-    .requiredOption('--before <place>', `the first record to keep; latest keeps none. One of ${placesOption}`)
+    .requiredOption('--before <place>', `the first record to keep; latest keeps none. One of ${positionsOption}`)
     .option('-p, --partition <number>', 'only this partition of each topic; repeatable', collectNumbers)
     .option('--execute', 'delete the records')
     .action(async (names: string[], options: DeleteRecordsOptions) =>
@@ -110,7 +110,7 @@ export function addOffsets(program: Command): void {
     .command('offsets')
     .description('show the start and end offset of each partition')
     .argument('<topic>')
-    .option('--at <place>', `also show the offset at this position: ${placesOption}`)
+    .option('--at <place>', `also show the offset at this position: ${positionsOption}`)
   connected(command).action(async (topic: string, options: OffsetsOptions) =>
     (await import('../commands/offsets.ts')).offsets(topic, options),
   )

@@ -34,19 +34,19 @@ export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: Cl
   const deletions = distinct(({ host, machine }) =>
     deletionsOf(settingsOf(host.installed.settings), settingsOf(machine.settings), cluster),
   )
-  const doubts = distinct((target) => folderDoubts(wanted, target))
+  const signs = distinct((target) => outdatedSigns(wanted, target))
   const authority = authorityFindings(wanted, installed)
   const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add --allow-deletion`
   const mayBeUnmeant =
-    doubts.length > 0 && installed.some((target) => isOlder(wanted, target) || deletesByOmission(target, cluster))
+    signs.length > 0 && installed.some((target) => isOlder(wanted, target) || deletesByOmission(target, cluster))
   const isRefused = mayBeUnmeant && deletions.length > 0 && wanted.allowsDeletion !== true
   return {
     refusals: [
-      ...(isRefused ? [[...doubts, ...deletions, remedy].join('\n')] : []),
-      ...authority.refusals.map((text) => [...doubts, text].join('\n')),
+      ...(isRefused ? [[...signs, ...deletions, remedy].join('\n')] : []),
+      ...authority.refusals.map((text) => [...signs, text].join('\n')),
     ],
     warnings: [
-      ...doubts,
+      ...signs,
       ...distinct((target) => returningSecretsOf(wanted, target)),
       ...deletions,
       ...distinct(downgradeOf),
@@ -68,14 +68,14 @@ function deletesByOmission({ machine, host }: Target, cluster: ClusterView | und
 }
 
 /** The reasons to think that the operator has not meant this host's changes. */
-function folderDoubts({ history, lacksSharedSettings }: Wanted, { machine, host }: Target): string[] {
+function outdatedSigns({ history, lacksSharedSettings }: Wanted, { machine, host }: Target): string[] {
   const { note, installed } = host
   const settings = settingsOf(machine.settings)
   const keys = changedKeys(settingsOf(installed.settings), settings)
   const differs = keys.length > 0 || !haveSameCertificates(installed.authorities, machine.authorities)
-  const doubts: string[] = []
+  const signs: string[] = []
   if (differs && history !== undefined && note !== undefined && hasMissed(history, note))
-    doubts.push(
+    signs.push(
       `This is an older copy of the folder: it lacks the deploy of ${note.time} from ${note.place}, and may undo it`,
     )
   // A folder of release 0.9 has never had that file.
@@ -83,8 +83,8 @@ function folderDoubts({ history, lacksSharedSettings }: Wanted, { machine, host 
     lacksSharedSettings &&
     (note?.hasSharedSettings ? keys.length > 0 : !note && keys.some((key) => !settings.has(key)))
   )
-    doubts.push(`${sharedSettingsFile} is missing, so the nodes lose the settings that it had`)
-  return doubts
+    signs.push(`${sharedSettingsFile} is missing, so the nodes lose the settings that it had`)
+  return signs
 }
 
 function returningSecretsOf(wanted: Wanted, target: Target): string[] {

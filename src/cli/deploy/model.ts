@@ -46,6 +46,7 @@ export interface FolderHistory {
 export interface DeployNote {
   readonly id: string
   readonly time: string
+  /** The computer and the folder's path. The hosts store it under this name. */
   readonly place: string
   /** False if the folder was read-only, and so lacks the id. */
   readonly isInFolder: boolean
@@ -60,7 +61,7 @@ export interface WantedMachine extends Machine {
   /** The node's own settings, merged with those for all nodes. */
   readonly settings: string
   /** For each line of `settings`, the operator's file and line. */
-  readonly places?: readonly string[]
+  readonly locations?: readonly string[]
   /** Settings that `install.sh` may have installed. A line that is in none of them was edited on the host. */
   readonly scriptSettings: readonly string[]
   readonly users: string
@@ -180,7 +181,7 @@ export interface NodeChange {
   /** The cluster has a controller, so the node has started only when it is ready. */
   readonly mustJoin: boolean
   /** A healthy node to compare with, if this one cannot be probed with its earlier files. */
-  readonly witnessId?: number | undefined
+  readonly referenceNodeId?: number | undefined
   /** The differences, for the operator. */
   readonly reasons: readonly string[]
 }
@@ -202,7 +203,7 @@ export type Step =
   /** Starts nodes that are down, all at once and without waiting for the cluster. */
   | { readonly kind: 'start'; readonly changes: readonly NodeChange[] }
   /** Restarts a node that runs but is not ready. If it turns ready meanwhile, the step is a `restart`. */
-  | { readonly kind: 'mend'; readonly change: NodeChange }
+  | { readonly kind: 'restart-unready'; readonly change: NodeChange }
   /** Waits until the cluster can spare the node, restarts it, probes it, and waits until it is in sync. */
   | { readonly kind: 'restart'; readonly change: NodeChange }
   /** Writes files whose change needs no restart. */

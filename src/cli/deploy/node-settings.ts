@@ -26,13 +26,13 @@ export function mergedSettings(
   sharedText: string,
   ownName = 'node.properties',
   sharedName = sharedSettingsFile,
-): { readonly settings: string; readonly places: readonly string[] } {
+): { readonly settings: string; readonly locations: readonly string[] } {
   const [own = '', shared = ''] = [ownText, sharedText].map((text) => `${text.replace(/\r\n?/g, '\n').trimEnd()}\n`)
   const linesOf = (text: string, name: string) =>
     text
       .split('\n')
       .slice(0, -1)
-      .map((line, index) => ({ line, place: `${name} line ${index + 1}` }))
+      .map((line, index) => ({ line, location: `${name} line ${index + 1}` }))
   const ownLines = linesOf(own, ownName)
   const { generatedEnd, added } = splitNodeProperties(own)
   const sharedSettings = settingsOf(shared)
@@ -40,14 +40,14 @@ export function mergedSettings(
   const repeated = added.filter(({ key, start }) => start < generatedEnd && sharedSettings.has(key))
   const parts = [
     ownLines.slice(0, generatedEnd),
-    settingsOf(own).has(markKey) ? [] : [{ line: `${markKey}=has-run`, place: ownName }],
+    settingsOf(own).has(markKey) ? [] : [{ line: `${markKey}=has-run`, location: ownName }],
     // A malformed file is passed on too, so that the check names its fault.
     /^\s*[^#!\s]/m.test(shared) ? linesOf(shared, sharedName) : [],
     repeated.flatMap(({ start, end }) => ownLines.slice(start, end)),
     ownLines.slice(generatedEnd),
   ]
-  const lines = parts.flatMap((part) => (part.length === 0 ? [] : [...part, { line: '', place: ownName }]))
-  return { settings: lines.map(({ line }) => line).join('\n'), places: lines.map(({ place }) => place) }
+  const lines = parts.flatMap((part) => (part.length === 0 ? [] : [...part, { line: '', location: ownName }]))
+  return { settings: lines.map(({ line }) => line).join('\n'), locations: lines.map(({ location }) => location) }
 }
 
 export function changedKeys(before: Settings, after: Settings): string[] {

@@ -39,9 +39,9 @@ const silentClusterWarning =
 export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster: ClusterView | undefined): Plan {
   const { targets, refusals } = checkHosts(wanted, hosts, cluster)
   // The controller goes last, so that the quorum elects a leader only once.
-  const rankOf = ({ machine, host: { standing = 'spare' } }: Target) =>
-    2 * ['ailing', 'spare', 'needed'].indexOf(standing) + Number(machine.nodeId === cluster?.controllerId)
-  const ordered = withWitness(targets).toSorted((left, right) => rankOf(left) - rankOf(right))
+  const rankOf = ({ machine, host: { dispensability = 'spare' } }: Target) =>
+    2 * ['unhealthy', 'spare', 'needed'].indexOf(dispensability) + Number(machine.nodeId === cluster?.controllerId)
+  const ordered = withReferenceNode(targets).toSorted((left, right) => rankOf(left) - rankOf(right))
   const logins = planLoginChange(ordered)
   const harm = findHarm(wanted, targets, cluster)
   if ((logins !== undefined || targets.some(changesAuthority)) && refusals.length === 0)
@@ -190,14 +190,14 @@ function unitReason({ installed, staged, command }: ReachedHost, release: Releas
 }
 
 /** Beside an unwell node, a failed probe says nothing about the change. */
-function withWitness(targets: readonly Target[]): Target[] {
+function withReferenceNode(targets: readonly Target[]): Target[] {
   return targets.map((target) => {
     const { host, change, needsRestart } = target
     const others = targets.filter((each) => each !== target)
-    const areWell = others.every(({ host }) => host.node === 'ready' && host.standing !== 'ailing')
+    const areWell = others.every(({ host }) => host.node === 'ready' && host.dispensability !== 'unhealthy')
     const lacksBaseline = host.node !== 'ready' || host.isUnfinished
     return needsRestart && lacksBaseline && areWell
-      ? { ...target, change: { ...change, witnessId: others[0]?.machine.nodeId } }
+      ? { ...target, change: { ...change, referenceNodeId: others[0]?.machine.nodeId } }
       : target
   })
 }
@@ -242,7 +242,7 @@ function nodeSteps(targets: readonly Target[]): Step[] {
   if (down.length > 0) steps.push({ kind: 'start', changes: down })
   for (const { host, change, needsRestart } of targets) {
     if (host.node === 'down') continue
-    if (needsRestart) steps.push({ kind: host.node === 'ready' ? 'restart' : 'mend', change })
+    if (needsRestart) steps.push({ kind: host.node === 'ready' ? 'restart' : 'restart-unready', change })
     else if (!isInPlace(host, change)) steps.push({ kind: 'write', change })
   }
   return steps

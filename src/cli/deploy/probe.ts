@@ -176,20 +176,20 @@ async function examine(
     unknownPeers: result('unknownPeers').split('\n').filter(Boolean).sort(),
     listeningPorts: sockets.map((hex) => Number.parseInt(hex, 16)),
     directories: paths.map((path) => directoryOf(path, result)),
-    check: release && withOwnPlaces(release.hasCheck ? check : checkHere(machine), machine),
+    check: release && withOwnLocations(release.hasCheck ? check : checkHere(machine), machine),
   }
 }
 
 type Check = NonNullable<ReachedHost['check']>
 
 /** The lines of the merged file are not those of the operator's files. */
-function withOwnPlaces({ ok, output }: Check, { places }: WantedMachine): Check {
+function withOwnLocations({ ok, output }: Check, { locations }: WantedMachine): Check {
   // With a backslash too many, a secret is part of the value that an error quotes.
   const shown = output.replace(
     /((?:password|secret|user_\w+) *= *)(?!"PASSWORD"|\(hidden)("[^"\n]*"|\S+)/g,
     '$1(hidden)',
   )
-  return { ok, output: shown.replace(/node\.properties line (\d+)/g, (text, line) => places?.[line - 1] ?? text) }
+  return { ok, output: shown.replace(/node\.properties line (\d+)/g, (text, line) => locations?.[line - 1] ?? text) }
 }
 
 export function fileVariables({ settings, users, authorities, keyAndCertificate: key }: WantedMachine) {

@@ -109,10 +109,10 @@ function directoryRefusals(machine: WantedMachine, host: ReachedHost): string[] 
     ? /^\/(tmp|var\/tmp|run|dev)(\/|$)/
     : /^\/(tmp|var\/tmp|run|dev|home|root)(\/|$)/
   for (const { path, realPath, owner, isForeign } of host.directories) {
-    const [place] = hidden.exec(path) ?? hidden.exec(realPath) ?? []
-    if (wanted.includes(path) && place !== undefined)
+    const [location] = hidden.exec(path) ?? hidden.exec(realPath) ?? []
+    if (wanted.includes(path) && location !== undefined)
       refusals.push(
-        `${path} is in ${place}, which systemd empties or hides from the node: expected a lasting directory, such as /srv/rookery`,
+        `${path} is in ${location}, which systemd empties or hides from the node: expected a lasting directory, such as /srv/rookery`,
       )
     if (wanted.includes(path) && isForeign && owner === undefined)
       refusals.push(`${path} has other files: expected an empty directory, or a new one inside it`)
@@ -141,8 +141,8 @@ function certificateRefusals({ machines, nowMs }: Wanted, machine: WantedMachine
   const isNew = !haveSameCertificates(machine.keyAndCertificate, host.installed.certificate)
   if (isNew && !isForHost(certificate, machine.host))
     return [`${file} is for ${certificate.subjectAltName ?? certificate.subject}: expected ${machine.host}`]
-  const doubter = machines.find(({ authorities }) => !isTrustedBy(machine.keyAndCertificate, authorities))
-  return doubter === undefined ? [] : [`${folderOf(doubter.host)}/ca.pem lacks the CA of ${file}`]
+  const untrusting = machines.find(({ authorities }) => !isTrustedBy(machine.keyAndCertificate, authorities))
+  return untrusting === undefined ? [] : [`${folderOf(untrusting.host)}/ca.pem lacks the CA of ${file}`]
 }
 
 /** Changes that somebody has made on the host, and that the deploy would undo. */

@@ -55,7 +55,7 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
       return hosts.programs.set(step.machine.host, programOf(step.release))
     case 'start':
       return await all(step.changes.map((change) => changeNode('start', change, run)))
-    case 'mend':
+    case 'restart-unready':
     case 'restart':
       return await changeNode(step.kind, step.change, run)
     case 'write':
@@ -86,12 +86,12 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
 }
 
 function changeNode(mode: Change['mode'], change: NodeChange, { hosts, probes, waitSeconds }: Run): Promise<void> {
-  const { machine, mustJoin, witnessId, formerSettings } = change
+  const { machine, mustJoin, referenceNodeId, formerSettings } = change
   const [former, next] = [healthAddressOf(settingsOf(formerSettings)), healthAddressOf(settingsOf(machine.settings))]
   const question = {
     mode,
     mustJoin,
-    witnessId,
+    referenceNodeId,
     nodeId: machine.nodeId,
     former,
     next,

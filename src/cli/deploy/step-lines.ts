@@ -16,7 +16,7 @@ export function stepLines(step: Step): string[] {
       return [`${step.machine.host}: add version ${step.release.name}`]
     case 'start':
       return step.changes.flatMap((change) => about('start the node', change))
-    case 'mend':
+    case 'restart-unready':
       return about('restart the node, which is not ready', step.change)
     case 'restart':
       return about('restart the node when the cluster can spare it', step.change)

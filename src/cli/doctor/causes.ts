@@ -1,5 +1,5 @@
 import { partitionName } from '../../base/index.ts'
-import { type AilingPartition, type Cause, causesOf, type TopicMetadata } from '../../client/index.ts'
+import { type Cause, causesOf, type TopicMetadata, type UnhealthyPartition } from '../../client/index.ts'
 
 /** The causes of the trouble of the named partitions, as far as a Metadata response shows them. */
 export function partitionCauses(
@@ -8,11 +8,11 @@ export function partitionCauses(
   isUp: (brokerId: number) => boolean,
 ): Cause[] {
   const wanted = new Set(names)
-  const ailing = topics.flatMap(({ name: topic, partitions }) =>
+  const unhealthy = topics.flatMap(({ name: topic, partitions }) =>
     partitions
       .filter(({ partition }) => wanted.has(partitionName(topic, partition)))
       .map(
-        ({ partition, leaderId, replicas, isr, offlineReplicas }): AilingPartition => ({
+        ({ partition, leaderId, replicas, isr, offlineReplicas }): UnhealthyPartition => ({
           ...{ topic, partition, replicas, isr, elr: [], addingReplicas: [] },
           isOffline: leaderId < 0,
           isUntrusted: isr.length === 0,
@@ -21,7 +21,7 @@ export function partitionCauses(
         }),
       ),
   )
-  return causesOf([], ailing)
+  return causesOf([], unhealthy)
 }
 
 /** A finding is one line, so it has only the first step for a cause that fails no client. */

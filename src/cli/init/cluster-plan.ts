@@ -125,9 +125,9 @@ function parseJson(text: string, path: string): unknown {
     return JSON.parse(text.replace(stringOrSpareComma, (match) => (match === ',' ? ' ' : match)))
   } catch (error) {
     // The rest of the parser's message may quote a password.
-    const place = /line \d+ column \d+/.exec(messageOf(error))?.[0]
+    const location = /line \d+ column \d+/.exec(messageOf(error))?.[0]
     throw new UsageError(
-      `${path} is not valid JSON${place ? ` at ${place}` : ''}. Correct the file, or restore it from a copy`,
+      `${path} is not valid JSON${location ? ` at ${location}` : ''}. Correct the file, or restore it from a copy`,
     )
   }
 }

@@ -103,10 +103,10 @@ export async function replaceAuthority(directory: string, stage: AuthorityStage,
       await Promise.all([writeFolderFile(keyPath, next.key), writeFolderFile(certificatePath, next.certificate)])
     return await changeTrust(directory, (trusted) => [...trusted, ...without(added, trusted)])
   }
-  const doubter = [operator('ca.pem'), ...machines('ca.pem')].find(
+  const untrusting = [operator('ca.pem'), ...machines('ca.pem')].find(
     (path) => without(added, certificatesIn(readSettingsFile(path))).length > 0,
   )
-  if (doubter !== undefined) throw new UsageError(`${doubter} lacks the new CA: run --new-ca trust first`)
+  if (untrusting !== undefined) throw new UsageError(`${untrusting} lacks the new CA: run --new-ca trust first`)
   const wider = machines('node.pem').find(
     (path) => existsSync(path) && certificatesIn(readSettingsFile(path))[0]?.subjectAltName?.includes(','),
   )

@@ -1,4 +1,4 @@
-/** The places of the passwords in the files of `rookery init`. */
+/** Where the passwords are in the files of `rookery init`. */
 import { parseJaasConfig } from '../../config/index.ts'
 import { type ClusterPlan, type PasswordName, passwordNames } from './cluster-plan.ts'
 import { settingIn, withSetting } from './properties-text.ts'

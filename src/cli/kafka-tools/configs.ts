@@ -157,6 +157,6 @@ const sourceNames: Readonly<Record<ConfigEntrySource, string>> = {
 }
 
 function entryLine({ key, value, sensitive, synonyms }: ConfigEntry): string {
-  const places = synonyms.map((each) => `${sourceNames[each.source]}:${each.key}=${each.value}`)
-  return `  ${key}=${value} sensitive=${sensitive} synonyms={${places.join(', ')}}`
+  const sources = synonyms.map((each) => `${sourceNames[each.source]}:${each.key}=${each.value}`)
+  return `  ${key}=${value} sensitive=${sensitive} synonyms={${sources.join(', ')}}`
 }

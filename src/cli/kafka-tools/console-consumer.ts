@@ -83,8 +83,8 @@ async function consume(cluster: Cluster, client: Properties, options: Options): 
   let count = 0
   const idleLimit = new IdleLimit(timeoutMs)
   const reader = await createReader(cluster, client, options, {
-    onOutOfRange: (place, offset, next) =>
-      note(`Offset ${offset} is out of range for ${partitionName(place)}: reading from ${next}`),
+    onOutOfRange: (topicPartition, offset, next) =>
+      note(`Offset ${offset} is out of range for ${partitionName(topicPartition)}: reading from ${next}`),
     onRecords: async (records) => {
       const taken = records.slice(0, maxCount - count)
       count += taken.length
@@ -127,11 +127,11 @@ async function createReader(
       handlers,
     })
   }
-  const places: TopicPartition[] = topics
+  const topicPartitions: TopicPartition[] = topics
     .flatMap(({ name, partitions }) => partitions.map(({ partition }) => ({ topic: name, partition })))
     .filter(({ partition }) => partition === (options.partition ?? partition))
-  if (places.length === 0) throw new UsageError(`${options.topic} has no partition ${options.partition}`)
-  const starts = (await startingOffsets(cluster, places, from)).map((range) => ({
+  if (topicPartitions.length === 0) throw new UsageError(`${options.topic} has no partition ${options.partition}`)
+  const starts = (await startingOffsets(cluster, topicPartitions, from)).map((range) => ({
     ...range,
     nextOffset: Math.min(range.nextOffset, range.endOffset),
     endOffset: Number.POSITIVE_INFINITY,

@@ -74,7 +74,7 @@ async function produce(cluster: Cluster, client: Properties, options: Options): 
 }
 
 /** Kafka's line format: optional headers, an optional key, then the value. */
-function parseLine({ bytes, place }: InputLine, reader: Properties): Omit<RecordInput, 'timestamp'> {
+function parseLine({ bytes, location }: InputLine, reader: Properties): Omit<RecordInput, 'timestamp'> {
   const marker = reader.get('null.marker')
   const orNull = (part: Buffer | null) => (marker !== undefined && part?.toString() === marker ? null : part)
   const split = (text: Buffer, property: string, byDefault: string): [Buffer | null, Buffer] => {
@@ -82,7 +82,7 @@ function parseLine({ bytes, place }: InputLine, reader: Properties): Omit<Record
     const at = text.indexOf(separator)
     if (at >= 0) return [text.subarray(0, at), text.subarray(at + Buffer.byteLength(separator))]
     if (isOn(reader, 'ignore.error')) return [null, text]
-    throw new UsageError(`${place} has no ${property} ${JSON.stringify(separator)}`)
+    throw new UsageError(`${location} has no ${property} ${JSON.stringify(separator)}`)
   }
   const [headerPart, rest] = isOn(reader, 'parse.headers') ? split(bytes, 'headers.delimiter', '\t') : [null, bytes]
   const [key, value] = isOn(reader, 'parse.key') ? split(rest, 'key.separator', '\t') : [null, rest]

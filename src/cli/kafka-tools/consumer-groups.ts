@@ -138,8 +138,8 @@ async function printMembers(
   if (verbose) titles.push('CURRENT-EPOCH', 'CURRENT-ASSIGNMENT', 'TARGET-EPOCH', 'TARGET-ASSIGNMENT')
   const showsProtocols = verbose && new Set(members.map(({ isClassic }) => isClassic)).size > 1
   if (showsProtocols) titles.push('UPGRADED')
-  const textOf = (places: readonly TopicPartition[]) =>
-    groupByTopic(places)
+  const textOf = (topicPartitions: readonly TopicPartition[]) =>
+    groupByTopic(topicPartitions)
       .map(([topic, numbers]) => `${topic}:${numbers}`)
       .join(';')
   const rows = members.map(({ memberId, host, clientId, partitions, memberEpoch, targetPartitions, isClassic }) => [

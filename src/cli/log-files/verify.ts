@@ -419,7 +419,7 @@ class PartitionVerifier {
     return this.#consequenceOf(verdictOn({ finding: 'bad batch', isSynced }))
   }
 
-  /** The end of the message on a damaged or torn place. */
+  /** The end of the message on a damaged or torn range. */
   #consequenceOf(verdict: Verdict): string {
     if (verdict === 'damaged') return '; these records had been synced, so the log is damaged'
     const exception = this.#options.isJournaled === true ? ', unless the journal has the records' : ''

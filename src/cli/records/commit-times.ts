@@ -45,7 +45,7 @@ export async function findCommitTimes(
 
 async function search(
   cluster: Cluster,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   groups: readonly GroupDescription[],
   maxRecords: number,
 ): Promise<ReadonlyMap<GroupOffset, number>> {
@@ -66,7 +66,7 @@ async function search(
     count += records.length
     return records.length
   }
-  const whole = (await startingOffsets(cluster, [place], { kind: 'beginning' }))[0]!
+  const whole = (await startingOffsets(cluster, [topicPartition], { kind: 'beginning' }))[0]!
   for (const range of rangesFromEnd(whole, stepRecords)) {
     if (times.size === wanted.size || count >= maxRecords) break
     await new Fetcher(cluster, [range], { onRecords, onOutOfRange: () => undefined }).run()
@@ -74,6 +74,6 @@ async function search(
   return times
 }
 
-function commitName(groupId: string, place: TopicPartition, offset: number): string {
-  return `${partitionName(place)} ${offset} ${groupId}`
+function commitName(groupId: string, topicPartition: TopicPartition, offset: number): string {
+  return `${partitionName(topicPartition)} ${offset} ${groupId}`
 }

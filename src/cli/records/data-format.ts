@@ -7,8 +7,8 @@ export type DataFormat = 'text' | 'json' | 'hex' | 'base64' | 'schema'
 
 export const dataFormats: readonly DataFormat[] = ['text', 'json', 'hex', 'base64', 'schema']
 
-/** Decodes `text` to bytes. `place` names the text in errors. Throws `UsageError`. */
-export function parseData(text: Buffer, format: DataFormat, place: string): Buffer {
+/** Decodes `text` to bytes. `location` names the text in errors. Throws `UsageError`. */
+export function parseData(text: Buffer, format: DataFormat, location: string): Buffer {
   switch (format) {
     case 'text':
       return text
@@ -17,18 +17,18 @@ export function parseData(text: Buffer, format: DataFormat, place: string): Buff
       try {
         JSON.parse(text.toString('utf8'))
       } catch (error) {
-        throw new UsageError(`${place} is not JSON: ${messageOf(error)}`, { cause: error })
+        throw new UsageError(`${location} is not JSON: ${messageOf(error)}`, { cause: error })
       }
       return text
     case 'hex': {
       const digits = text.toString('latin1')
       if (/^(?:[0-9a-f]{2})*$/i.test(digits)) return Buffer.from(digits, 'hex')
-      throw new UsageError(`${place} is not hexadecimal: expected pairs of the digits 0 to 9 and a to f`)
+      throw new UsageError(`${location} is not hexadecimal: expected pairs of the digits 0 to 9 and a to f`)
     }
     case 'base64': {
       const base64 = text.toString('latin1')
       if (isBase64(base64)) return Buffer.from(base64, 'base64')
-      throw new UsageError(`${place} is not base64`)
+      throw new UsageError(`${location} is not base64`)
     }
   }
 }

@@ -34,20 +34,20 @@ export interface LineFormat {
   readonly now: () => number
 }
 
-/** A line is a value, or a key and a value. `place` names the line in errors. Throws `UsageError`. */
-export function parseTextLine(line: Buffer, place: string, format: LineFormat): LineRecord {
+/** A line is a value, or a key and a value. `location` names the line in errors. Throws `UsageError`. */
+export function parseTextLine(line: Buffer, location: string, format: LineFormat): LineRecord {
   const { keySeparator, headers } = format
   const timestamp = format.now()
   const parsed = (part: Buffer, as: DataFormat, what: string) => {
     if (format.nullText !== undefined && part.equals(Buffer.from(format.nullText))) return null
-    return parseData(part, as, `${what} of ${place}`)
+    return parseData(part, as, `${what} of ${location}`)
   }
   if (keySeparator === undefined) {
     const value = parsed(line, format.valueFormat, 'The value')
     return { record: { timestamp, key: format.key, value, headers }, partition: undefined }
   }
   const at = line.indexOf(keySeparator)
-  if (at < 0) throw new UsageError(`${place} has no ${JSON.stringify(keySeparator)} between a key and a value`)
+  if (at < 0) throw new UsageError(`${location} has no ${JSON.stringify(keySeparator)} between a key and a value`)
   const key = parsed(line.subarray(0, at), format.keyFormat, 'The key')
   const value = parsed(line.subarray(at + Buffer.byteLength(keySeparator)), format.valueFormat, 'The value')
   return { record: { timestamp, key, value, headers }, partition: undefined }
@@ -58,26 +58,27 @@ export function parseTextLine(line: Buffer, place: string, format: LineFormat): 
  * `partition` and `timestamp`. A value that is no text is taken as its JSON text; null, or none, is a tombstone. Other
  * fields (`topic`, `offset`) are ignored, so that consumed records can be produced again. Throws `UsageError`.
  */
-export function parseJsonLine(line: Buffer, place: string, format: LineFormat): LineRecord {
-  const fields = parseObject(line, place)
+export function parseJsonLine(line: Buffer, location: string, format: LineFormat): LineRecord {
+  const fields = parseObject(line, location)
   // A value under another name would become a null, which deletes its key.
   const other = Object.keys(fields).find((name) => !jsonFields.has(name))
-  if (other !== undefined) throw badField(place, other, `only ${[...jsonFields].join(', ')}`)
+  if (other !== undefined) throw badField(location, other, `only ${[...jsonFields].join(', ')}`)
   const partition = plainJsonValue(fields.partition)
   const timestamp = plainJsonValue(fields.timestamp)
-  if (partition !== undefined && !isNaturalNumber(partition)) throw badField(place, 'partition', 'a number from 0')
+  if (partition !== undefined && !isNaturalNumber(partition)) throw badField(location, 'partition', 'a number from 0')
   if (timestamp !== undefined && timestamp !== -1 && !isNaturalNumber(timestamp)) {
-    throw badField(place, 'timestamp', 'milliseconds since 1970, or -1 for none')
+    throw badField(location, 'timestamp', 'milliseconds since 1970, or -1 for none')
   }
-  const content = recordContentOf(fields, place)
+  const content = recordContentOf(fields, location)
   const partOf = (part: RecordPart) => {
     const [plain, base64, decoded] = [fields[part], fields[`${part}Base64`], fields[`${part}Decoded`]]
     if (format[`${part}Format`] !== 'schema') {
       if (decoded === undefined || plain !== undefined || base64 !== undefined) return content[part]
-      throw new UsageError(`${place}: ${part}Decoded needs --${part}-format schema`)
+      throw new UsageError(`${location}: ${part}Decoded needs --${part}-format schema`)
     }
     if (decoded !== undefined) return Buffer.from(JSON.stringify(decoded))
-    if (base64 !== undefined) throw badField(place, `${part}Base64`, `${part} or ${part}Decoded with the format schema`)
+    if (base64 !== undefined)
+      throw badField(location, `${part}Base64`, `${part} or ${part}Decoded with the format schema`)
     return plain === undefined || plain === null ? null : Buffer.from(JSON.stringify(plain))
   }
   const hasKey = [fields.key, fields.keyBase64, fields.keyDecoded].some((field) => field !== undefined)
@@ -227,16 +228,16 @@ function embedded(bytes: Buffer | null): Record<string, unknown> {
   return isText ? {} : { value: json.value }
 }
 
-function parseObject(line: Buffer, place: string): Record<string, unknown> {
-  if (!isUtf8(line)) throw new UsageError(`${place} is not UTF-8: save JSON as UTF-8`)
+function parseObject(line: Buffer, location: string): Record<string, unknown> {
+  if (!isUtf8(line)) throw new UsageError(`${location} is not UTF-8: save JSON as UTF-8`)
   let value: unknown
   try {
     value = plainJsonValue(parseExactJson(line.toString('utf8')))
   } catch (error) {
-    throw new UsageError(`${place} is not JSON: ${messageOf(error)}`, { cause: error })
+    throw new UsageError(`${location} is not JSON: ${messageOf(error)}`, { cause: error })
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new UsageError(`${place}: expected a JSON object such as {"key":"k","value":"v"}`)
+    throw new UsageError(`${location}: expected a JSON object such as {"key":"k","value":"v"}`)
   }
   return value as Record<string, unknown>
 }

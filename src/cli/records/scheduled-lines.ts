@@ -19,11 +19,11 @@ export function scheduledLines({ delay, at, partition }: ScheduleOptions) {
   const parsed = delay === undefined ? parseTime(text) : parseDelay(text)
   if (!parsed.ok) throw new UsageError(`${option} ${text}: ${parsed.error}`)
   const due = { key: delay === undefined ? scheduleHeaders.at : scheduleHeaders.after, value: Buffer.from(text) }
-  return (line: LineRecord | undefined, place: string): LineRecord | undefined => {
+  return (line: LineRecord | undefined, location: string): LineRecord | undefined => {
     if (line === undefined) return undefined
     const { key = null, value = null, headers = [] } = line.record
-    if (line.partition !== undefined) throw new UsageError(`${place} names a partition, which ${option} cannot keep`)
-    if (value === null) throw new UsageError(`${place} has a null value, which cannot be delivered with ${option}`)
+    if (line.partition !== undefined) throw new UsageError(`${location} names a partition, which ${option} cannot keep`)
+    if (value === null) throw new UsageError(`${location} has a null value, which cannot be delivered with ${option}`)
     const all = [...headers, due, ...(key === null ? [] : [{ key: scheduleHeaders.key, value: key }])]
     // The key is the id of a scheduled record. Lines with equal keys must not replace each other.
     return { record: { ...line.record, key: Buffer.from(randomUUID()), headers: all }, partition: undefined }

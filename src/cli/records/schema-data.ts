@@ -70,8 +70,8 @@ interface SchemaChoice {
   readonly messageName: string | undefined
 }
 
-/** Turns JSON text into a key or value. `place` names the line in errors. Throws `UsageError`. */
-type PartEncoder = (json: Buffer, place: string) => Buffer
+/** Turns JSON text into a key or value. `location` names the line in errors. Throws `UsageError`. */
+type PartEncoder = (json: Buffer, location: string) => Buffer
 
 /** Throws `UsageError` if a schema is missing. */
 export async function openEncoders(
@@ -98,11 +98,13 @@ export async function openEncoders(
       throw new UsageError(`--${part}-message is only for Protobuf, and schema ${id} is ${source.type}`)
     }
     const encode = await createEncoder(id, source, messageName)
-    encoders[part] = (json, place) => {
-      if (!isUtf8(json)) throw new UsageError(`The ${part} of ${place} is not UTF-8: save JSON as UTF-8`)
+    encoders[part] = (json, location) => {
+      if (!isUtf8(json)) throw new UsageError(`The ${part} of ${location} is not UTF-8: save JSON as UTF-8`)
       const result = encode(json.toString())
       if (result.ok) return result.value
-      throw new UsageError(`The ${part} of ${place} cannot be written with schema ${id}. ${printable(result.message)}`)
+      throw new UsageError(
+        `The ${part} of ${location} cannot be written with schema ${id}. ${printable(result.message)}`,
+      )
     }
   }
   return encoders

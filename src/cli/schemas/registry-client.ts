@@ -29,7 +29,7 @@ export class RegistryRequestError extends RookeryError {
 
 const maxResponseBytes = 64 * 1024 * 1024
 const mediaType = 'application/vnd.schemaregistry.v1+json'
-const settingsPlace = 'in the profile or the file of --command-config'
+const settingsLocation = 'in the profile or the file of --command-config'
 
 export class RegistryClient {
   readonly #urls: readonly URL[]
@@ -140,7 +140,7 @@ async function readBody(response: IncomingMessage): Promise<unknown> {
 function resultOf(url: URL, { statusCode = 0, headers }: IncomingMessage, body: unknown): unknown {
   if (statusCode < 300 && body !== undefined) return body
   if (statusCode === 401) {
-    const remedy = `set basic.auth.user.info=USER:PASSWORD, basic.auth.credentials.source=SASL_INHERIT or bearer.auth.token ${settingsPlace}`
+    const remedy = `set basic.auth.user.info=USER:PASSWORD, basic.auth.credentials.source=SASL_INHERIT or bearer.auth.token ${settingsLocation}`
     throw new RegistryRequestError(`The schema registry at ${url.origin} needs a valid login: ${remedy}`, 401)
   }
   const { error_code: errorCode, message } = (body ?? {}) as Record<string, unknown>
@@ -157,7 +157,7 @@ function reasonOf(error: unknown): string {
     return 'nothing listens there. Start one with `rookery start --schema-registry`, or name another with --url'
   }
   if (/SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY)/.test(code)) {
-    return `its certificate is not trusted. Set schema.registry.ssl.truststore.location ${settingsPlace}`
+    return `its certificate is not trusted. Set schema.registry.ssl.truststore.location ${settingsLocation}`
   }
   const isWrongProtocol = /^(?:ECONNRESET|EPROTO|HPE_|ERR_SSL_WRONG_VERSION)/.test(code)
   return tlsText(cause) + (isWrongProtocol ? '. Check the port, and whether it takes http:// or https://' : '')

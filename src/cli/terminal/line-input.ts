@@ -18,7 +18,7 @@ export interface LineInput {
 export interface InputLine {
   readonly bytes: Buffer
   /** Names the line in messages: `orders.txt line 3`. */
-  readonly place: string
+  readonly location: string
 }
 
 /** Opens a file, or the standard input. Throws `UsageError`. */
@@ -54,8 +54,8 @@ export async function* readLines(input: LineInput): AsyncGenerator<Iterable<Inpu
       const bytes = mark?.encoding === 'UTF-8' ? line.subarray(mark.size) : line
       // Empty lines of a file are held back until another line follows.
       if (bytes.length === 0 && input.isRegularFile) continue
-      while (++yieldedCount < readCount) yield { bytes: Buffer.alloc(0), place: placeOf(yieldedCount) }
-      yield { bytes, place: placeOf(readCount) }
+      while (++yieldedCount < readCount) yield { bytes: Buffer.alloc(0), location: placeOf(yieldedCount) }
+      yield { bytes, location: placeOf(readCount) }
     }
   }
   let splitter: LineSplitter | undefined

@@ -94,19 +94,19 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
       const all = topics.flatMap(({ partitions }) => partitions)
       const leads = all.filter(({ leaderId }) => leaderId === id).length
       const replicas = all.filter((each) => each.replicas.includes(id)).length
-      const place = { id, host, port, rack, leads, replicas }
+      const listing = { id, host, port, rack, leads, replicas }
       try {
         const connection = await cluster.whileListed(id)
         const features = Object.fromEntries((await featuresOf(connection)).finalized)
         return {
-          ...place,
+          ...listing,
           fault: null,
           version: await releaseOf(connection),
           versions: versionsOf(connection),
           features,
         }
       } catch (error) {
-        return { ...place, fault: connectionFaultText(error), version: null, versions: {}, features: {} }
+        return { ...listing, fault: connectionFaultText(error), version: null, versions: {}, features: {} }
       }
     }),
   )

@@ -18,15 +18,15 @@ export async function findFencedFullDisks(cluster: Cluster): Promise<readonly Fu
   const { errorCode, brokers } = await connection.call(apis.DescribeCluster, request)
   const fenced = errorCode === ErrorCode.NONE ? brokers.filter(({ isFenced }) => isFenced) : []
   if (fenced.length === 0) return []
-  const impatient = cluster.sibling(timeoutMs)
+  const brief = cluster.sibling(timeoutMs)
   const ask = async ({ brokerId, host, port }: (typeof fenced)[number]): Promise<FullDisk[]> => {
     try {
-      const { results } = await (await impatient.at({ host, port })).call(apis.DescribeLogDirs, { topics: [] })
+      const { results } = await (await brief.at({ host, port })).call(apis.DescribeLogDirs, { topics: [] })
       return results.filter(({ isFull }) => isFull).map(({ logDir }) => ({ brokerId, path: logDir }))
     } catch (error) {
       if (error instanceof RookeryError) return []
       throw error
     }
   }
-  return (await Promise.all(fenced.map(ask)).finally(() => impatient.close())).flat()
+  return (await Promise.all(fenced.map(ask)).finally(() => brief.close())).flat()
 }

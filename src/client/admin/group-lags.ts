@@ -71,7 +71,7 @@ export async function groupLags(
   groups: readonly GroupListing[],
   local?: LocalCoordinator,
   onlyTopic?: string,
-  onLag?: (groupId: string, place: TopicPartition, committedOffset: number, endOffset: number) => void,
+  onLag?: (groupId: string, topicPartition: TopicPartition, committedOffset: number, endOffset: number) => void,
 ): Promise<GroupLag[]> {
   const commits = new Commits(onlyTopic)
   const rows = groups.map(
@@ -95,10 +95,10 @@ export async function groupLags(
       id === local?.id ? readCommits(cluster, local, own, commits) : fetchCommits(cluster, id, own, commits),
     ),
   )
-  const places = await allPartitionsOf(cluster, commits.partitions)
-  const ends = await probeOffsets(cluster, places, latest)
-  const hasRecords = (place: TopicPartition) => (ends.get(partitionName(place)) ?? 0) !== 0
-  const withRecords = Map.groupBy(places.filter(hasRecords), ({ topic }) => topic)
+  const topicPartitions = await allPartitionsOf(cluster, commits.partitions)
+  const ends = await probeOffsets(cluster, topicPartitions, latest)
+  const hasRecords = (topicPartition: TopicPartition) => (ends.get(partitionName(topicPartition)) ?? 0) !== 0
+  const withRecords = Map.groupBy(topicPartitions.filter(hasRecords), ({ topic }) => topic)
   for (const row of rows) {
     for (const topic of row.topics) row.uncommittedPartitions += withRecords.get(topic)?.length ?? 0
   }

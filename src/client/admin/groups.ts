@@ -207,18 +207,27 @@ async function groupOffsets(
   const memberBy = new Map(
     members.flatMap(({ memberId, partitions }) => partitions.map((p) => [partitionName(p), memberId])),
   )
-  const places = new Map<string, TopicPartition>()
-  for (const place of [...committed, ...members.flatMap(({ partitions }) => partitions)]) {
-    places.set(partitionName(place), { topic: place.topic, partition: place.partition })
+  const topicPartitions = new Map<string, TopicPartition>()
+  for (const topicPartition of [...committed, ...members.flatMap(({ partitions }) => partitions)]) {
+    topicPartitions.set(partitionName(topicPartition), {
+      topic: topicPartition.topic,
+      partition: topicPartition.partition,
+    })
   }
-  const ends = await probeOffsets(cluster, await allPartitionsOf(cluster, [...places.values()]), latest, isolationLevel)
-  const offsets = [...places].map(([name, place]): GroupOffset => {
+  const ends = await probeOffsets(
+    cluster,
+    await allPartitionsOf(cluster, [...topicPartitions.values()]),
+    latest,
+    isolationLevel,
+  )
+  const offsets = [...topicPartitions].map(([name, topicPartition]): GroupOffset => {
     const committedOffset = committedBy.get(name) ?? null
     const end = ends.get(name)
     const endOffset = typeof end === 'number' ? end : null
-    if (shared) return { ...place, committedOffset, endOffset, lag: shareLags.get(name) ?? null, memberId: null }
+    if (shared)
+      return { ...topicPartition, committedOffset, endOffset, lag: shareLags.get(name) ?? null, memberId: null }
     const lag = committedOffset === null || endOffset === null ? null : Math.max(0, endOffset - committedOffset)
-    return { ...place, committedOffset, endOffset, lag, memberId: memberBy.get(name) ?? null }
+    return { ...topicPartition, committedOffset, endOffset, lag, memberId: memberBy.get(name) ?? null }
   })
   offsets.sort(byTopicAndPartition)
   const uncommittedPartitions = [...ends].filter(
@@ -227,13 +236,13 @@ async function groupOffsets(
   return { offsets, uncommittedPartitions }
 }
 
-/** Every partition of the topics that `places` name. A deleted topic has none. */
+/** Every partition of the topics that `topicPartitions` name. A deleted topic has none. */
 export async function allPartitionsOf(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
 ): Promise<readonly TopicPartition[]> {
-  if (places.length === 0) return places
-  const names = new Set(places.map(({ topic }) => topic))
+  if (topicPartitions.length === 0) return topicPartitions
+  const names = new Set(topicPartitions.map(({ topic }) => topic))
   const { topics } = await cluster.refresh([...names])
   return topics.flatMap(({ name: topic, partitions }) =>
     topic !== null && names.has(topic)

@@ -30,17 +30,19 @@ export interface HangingTransaction extends OpenTransaction {
  */
 export async function findHanging(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   minIdleMs: number,
 ): Promise<readonly HangingTransaction[]> {
   const nowMs = cluster.platform.clock.now()
-  const open = await openTransactions(cluster, places)
+  const open = await openTransactions(cluster, topicPartitions)
   const idle = open.filter(({ lastTimestamp }) => Math.max(0, nowMs - lastTimestamp) >= minIdleMs)
   if (idle.length === 0) return []
   const coordinated = await coordinatorStates(cluster, [...new Set(idle.map(({ producerId }) => producerId))])
   const orphans = idle.filter(
     (each) =>
-      !coordinated.get(each.producerId)?.partitions.some((place) => partitionName(place) === partitionName(each)),
+      !coordinated
+        .get(each.producerId)
+        ?.partitions.some((topicPartition) => partitionName(topicPartition) === partitionName(each)),
   )
   const mayBeHidden = orphans.some(({ producerId }) => !coordinated.has(producerId)) && (await hidesIds(cluster))
   // A transaction that ended between the two questions looks orphaned too.
@@ -147,18 +149,18 @@ async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): P
 /** All transactions that are open in the partitions, hanging or not. */
 export async function openTransactions(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
 ): Promise<readonly OpenTransaction[]> {
-  return (await describeProducers(cluster, places)).filter(({ startOffset }) => startOffset >= 0)
+  return (await describeProducers(cluster, topicPartitions)).filter(({ startOffset }) => startOffset >= 0)
 }
 
 /** The idempotent producers that the leaders remember. `startOffset` is -1 for one without an open transaction. */
 export async function describeProducers(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
 ): Promise<readonly OpenTransaction[]> {
   return await cluster.retrying(async () => {
-    const byLeader = [...(await groupByLeader(cluster, places))]
+    const byLeader = [...(await groupByLeader(cluster, topicPartitions))]
     return (await Promise.all(byLeader.map(([leaderId, led]) => askLeader(cluster, leaderId, led)))).flat()
   })
 }
@@ -166,10 +168,10 @@ export async function describeProducers(
 async function askLeader(
   cluster: Cluster,
   leaderId: number,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
 ): Promise<OpenTransaction[]> {
   const leader = await cluster.whileListed(leaderId)
-  const topics = groupByTopic(places).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
+  const topics = groupByTopic(topicPartitions).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
   const answer = await leader.call(apis.DescribeProducers, { topics })
   return answer.topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, errorCode, errorMessage, activeProducers }) => {

@@ -161,16 +161,20 @@ async function originalsOf(cluster: Cluster, jobs: readonly FailedJob[]): Promis
   const originals = new Map<FailedJob, Original>()
   const reads = Map.groupBy(jobs, (job) => `${partitionName(job)} ${Math.floor(job.offset / offsetsPerRead)}`)
   await forEachBounded(reads.values(), 8, async (own) => {
-    const place = { topic: own[0]!.topic, partition: own[0]!.partition }
+    const topicPartition = { topic: own[0]!.topic, partition: own[0]!.partition }
     try {
-      const logEnd = (await listOffsets(cluster, [place], latest)).get(partitionName(place)) ?? 0
+      const logEnd = (await listOffsets(cluster, [topicPartition], latest)).get(partitionName(topicPartition)) ?? 0
       for (const job of own.filter(({ offset }) => offset >= logEnd)) originals.set(job, 'unwritten')
       const byOffset = Map.groupBy(
         own.filter(({ offset }) => offset < logEnd),
         ({ offset }) => offset,
       )
       if (byOffset.size === 0) return
-      const range = { ...place, nextOffset: Math.min(...byOffset.keys()), endOffset: Math.max(...byOffset.keys()) + 1 }
+      const range = {
+        ...topicPartition,
+        nextOffset: Math.min(...byOffset.keys()),
+        endOffset: Math.max(...byOffset.keys()) + 1,
+      }
       await readRanges(cluster, [range], (record) => {
         for (const job of byOffset.get(record.offset) ?? []) originals.set(job, record)
       })

@@ -23,13 +23,13 @@ interface TieredSizes {
   readonly newReplicaBytes: number
 }
 
-/** The log directories of one broker, with its replicas of `places`, or all for null. Throws `RequestRefusedError`. */
+/** The log directories of one broker, with its replicas of `topicPartitions`, or all for null. Throws `RequestRefusedError`. */
 export async function describeLogDirs(
   cluster: Cluster,
   brokerId: number,
-  places: readonly TopicPartition[] | null,
+  topicPartitions: readonly TopicPartition[] | null,
 ): Promise<readonly LogDir[]> {
-  const topics = places && groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
+  const topics = topicPartitions && groupByTopic(topicPartitions).map(([topic, partitions]) => ({ topic, partitions }))
   const response = await (await cluster.whileListed(brokerId)).call(apis.DescribeLogDirs, { topics })
   expectNoError(`Log directories of broker ${brokerId}`, response.errorCode)
   const tiered = new Map(

@@ -38,8 +38,8 @@ export async function planImport(
   )
   const firsts = await listOffsets(cluster, valid, earliest)
   const ends = await listOffsets(cluster, valid, latest)
-  for (const { source, ...place } of valid) {
-    const name = partitionName(place)
+  for (const { source, ...topicPartition } of valid) {
+    const name = partitionName(topicPartition)
     const zookeeperOffset = Number(source.text)
     const endOffset = ends.get(name) ?? 0
     // Such an offset belongs to another log. Moving it to the end would skip records that the group never read.
@@ -53,7 +53,7 @@ export async function planImport(
     const committedOffset = committed.get(name) ?? null
     const newOffset = Math.max(zookeeperOffset, committedOffset ?? 0, firsts.get(name) ?? 0)
     plan.offsets.push({
-      ...place,
+      ...topicPartition,
       zookeeperOffset,
       committedOffset,
       newOffset,

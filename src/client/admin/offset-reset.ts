@@ -33,21 +33,21 @@ export async function planReset(
   await cluster.tryConfirmView([...new Set(topics)])
   const committed = await fetchPositions(cluster, groupId)
   const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
-  const places: TopicPartition[] = []
+  const topicPartitions: TopicPartition[] = []
   for (const topic of new Set(topics.length > 0 ? topics : committed.map((each) => each.topic))) {
     const { partitions } = await cluster.topic(topic)
     for (const { partition } of partitions) {
       const isWanted = topics.length > 0 || committedBy.has(partitionName({ topic, partition }))
-      if (isWanted) places.push({ topic, partition })
+      if (isWanted) topicPartitions.push({ topic, partition })
     }
   }
-  const missing = missingPartition(to, 1 + Math.max(-1, ...places.map(({ partition }) => partition)))
-  if (missing !== undefined && places.length > 0) {
-    const names = [...new Set(places.map(({ topic }) => topic))].join(', ')
+  const missing = missingPartition(to, 1 + Math.max(-1, ...topicPartitions.map(({ partition }) => partition)))
+  if (missing !== undefined && topicPartitions.length > 0) {
+    const names = [...new Set(topicPartitions.map(({ topic }) => topic))].join(', ')
     throw new UsageError(`Partition ${missing} does not exist in ${names}`)
   }
-  const firsts = await listOffsets(cluster, places, earliest)
-  const ranges = await startingOffsetsEach(cluster, places, to, 0)
+  const firsts = await listOffsets(cluster, topicPartitions, earliest)
+  const ranges = await startingOffsetsEach(cluster, topicPartitions, to, 0)
   return ranges.map(({ topic, partition, nextOffset, endOffset }) => {
     const name = partitionName({ topic, partition })
     const newOffset = Math.min(Math.max(nextOffset, firsts.get(name) ?? 0), endOffset)

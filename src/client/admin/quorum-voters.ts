@@ -19,7 +19,7 @@ export async function addVoter(
   const { timeoutMs } = cluster
   const listeners = [{ name: 'CONTROLLER', host, port }]
   const request = { clusterId: null, timeoutMs, voterId: id, voterDirectoryId: directoryId, listeners }
-  const answer = await connection.call(apis.AddRaftVoter, request, patience(cluster))
+  const answer = await connection.call(apis.AddRaftVoter, request, withReplyMargin(cluster))
   expectNoError(`Voter ${id}`, answer.errorCode, answer.errorMessage)
 }
 
@@ -27,7 +27,7 @@ export async function addVoter(
 export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumVoter): Promise<void> {
   const connection = await cluster.forChange()
   const request = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
-  const answer = await connection.call(apis.RemoveRaftVoter, request, patience(cluster))
+  const answer = await connection.call(apis.RemoveRaftVoter, request, withReplyMargin(cluster))
   expectNoError(`Voter ${id}`, answer.errorCode, answer.errorMessage)
 }
 
@@ -37,13 +37,13 @@ export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumV
  */
 export async function unregisterController(cluster: Cluster, controllerId: number): Promise<boolean> {
   const connection = await cluster.forChange()
-  const answer = await connection.call(apis.UnregisterController, { controllerId }, patience(cluster))
+  const answer = await connection.call(apis.UnregisterController, { controllerId }, withReplyMargin(cluster))
   if (answer.errorCode === ErrorCode.CONTROLLER_ID_NOT_REGISTERED) return false
   expectNoError(`Controller ${controllerId}`, answer.errorCode, answer.errorMessage)
   return true
 }
 
 /** The broker's timeout ends before the client's. */
-function patience({ timeoutMs }: Cluster) {
+function withReplyMargin({ timeoutMs }: Cluster) {
   return { timeoutMs: timeoutMs + 1000 }
 }

@@ -46,7 +46,7 @@ export async function alterReassignments(
     timeoutMs: cluster.timeoutMs,
     allowReplicationFactorChange: !(keepsReplicaCount && canRefuse),
   }
-  const answer = await connection.call(apis.AlterPartitionReassignments, request, patience(cluster))
+  const answer = await connection.call(apis.AlterPartitionReassignments, request, withReplyMargin(cluster))
   expectNoError('Reassignments', answer.errorCode, answer.errorMessage)
   return answer.responses.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, errorCode, errorMessage }) =>
@@ -62,7 +62,7 @@ export async function listReassignments(
 ): Promise<readonly OngoingReassignment[]> {
   const connection = await cluster.controller()
   const request = { topics: null, timeoutMs }
-  const answer = await connection.call(apis.ListPartitionReassignments, request, patience({ timeoutMs }))
+  const answer = await connection.call(apis.ListPartitionReassignments, request, withReplyMargin({ timeoutMs }))
   expectNoError('Reassignments', answer.errorCode, answer.errorMessage)
   return answer.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
@@ -117,7 +117,7 @@ export async function electLeaders(
           partitions: named.map(({ partition }) => partition),
         }))
   const request = { electionType: electionType === 'preferred' ? 0 : 1, topicPartitions, timeoutMs: cluster.timeoutMs }
-  const answer = await connection.call(apis.ElectLeaders, request, patience(cluster))
+  const answer = await connection.call(apis.ElectLeaders, request, withReplyMargin(cluster))
   expectNoError('Election', answer.errorCode)
   return answer.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
     partitionResult.map(({ partitionId, errorCode, errorMessage }) =>
@@ -142,6 +142,6 @@ function outcome(name: TopicPartition, errorCode: number, message: string | null
 }
 
 /** The broker's timeout ends before the client's. */
-function patience({ timeoutMs }: Pick<Cluster, 'timeoutMs'>) {
+function withReplyMargin({ timeoutMs }: Pick<Cluster, 'timeoutMs'>) {
   return { timeoutMs: timeoutMs + 1000 }
 }

@@ -28,36 +28,39 @@ export class ReplicaSizes {
     }
   }
 
-  ofReplica(place: TopicPartition, brokerId: number): number | null {
-    return this.#bytes.get(partitionName(place))?.get(brokerId) ?? null
+  ofReplica(topicPartition: TopicPartition, brokerId: number): number | null {
+    return this.#bytes.get(partitionName(topicPartition))?.get(brokerId) ?? null
   }
 
   /** The size of the partition's largest replica. */
-  ofPartition(place: TopicPartition): number | null {
-    const replicas = this.#bytes.get(partitionName(place))
+  ofPartition(topicPartition: TopicPartition): number | null {
+    const replicas = this.#bytes.get(partitionName(topicPartition))
     return replicas === undefined ? null : Math.max(...replicas.values())
   }
 
   /** The bytes of the partition in the object store; undefined unless it is tiered. */
-  inStore(place: TopicPartition): number | undefined {
-    return this.#tiered.get(partitionName(place))?.remoteBytes
+  inStore(topicPartition: TopicPartition): number | undefined {
+    return this.#tiered.get(partitionName(topicPartition))?.remoteBytes
   }
 
   /** The bytes that a new replica copies. For a tiered partition that is about one segment. */
-  ofNewReplica(place: TopicPartition): number | null {
-    return this.#tiered.get(partitionName(place))?.newReplicaBytes ?? this.ofPartition(place)
+  ofNewReplica(topicPartition: TopicPartition): number | null {
+    return this.#tiered.get(partitionName(topicPartition))?.newReplicaBytes ?? this.ofPartition(topicPartition)
   }
 }
 
 /**
- * Asks every live broker for the sizes of `places`, or of all partitions for null. A broker that fails, or denies this user
+ * Asks every live broker for the sizes of `topicPartitions`, or of all partitions for null. A broker that fails, or denies this user
  * the permission, is left out.
  */
-export async function replicaSizes(cluster: Cluster, places: readonly TopicPartition[] | null): Promise<ReplicaSizes> {
+export async function replicaSizes(
+  cluster: Cluster,
+  topicPartitions: readonly TopicPartition[] | null,
+): Promise<ReplicaSizes> {
   const logDirs = new Map<number, readonly LogDir[]>()
   const request = async (brokerId: number) => {
     try {
-      logDirs.set(brokerId, await describeLogDirs(cluster, brokerId, places))
+      logDirs.set(brokerId, await describeLogDirs(cluster, brokerId, topicPartitions))
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
     }
@@ -70,8 +73,11 @@ export async function replicaSizes(cluster: Cluster, places: readonly TopicParti
 const listingTimeoutMs = 3000
 
 /** Like `replicaSizes`, with a short timeout. */
-export function sizesForListing(cluster: Cluster, places: readonly TopicPartition[] | null): Promise<ReplicaSizes> {
-  return cluster.withTimeout(listingTimeoutMs, (impatient) => replicaSizes(impatient, places))
+export function sizesForListing(
+  cluster: Cluster,
+  topicPartitions: readonly TopicPartition[] | null,
+): Promise<ReplicaSizes> {
+  return cluster.withTimeout(listingTimeoutMs, (brief) => replicaSizes(brief, topicPartitions))
 }
 
 /** Null if one of the sizes is unknown. */

@@ -71,10 +71,10 @@ function waitsOf(
 }
 
 async function hangingWarnings(cluster: Cluster): Promise<RescueWarning[]> {
-  const places = (await cluster.allTopics()).flatMap(({ name: topic, partitions }) =>
+  const topicPartitions = (await cluster.allTopics()).flatMap(({ name: topic, partitions }) =>
     partitions.filter(({ leaderId }) => leaderId >= 0).map(({ partition }) => ({ topic, partition })),
   )
-  const names = (await findHanging(cluster, places, 0)).map(
+  const names = (await findHanging(cluster, topicPartitions, 0)).map(
     (each) =>
       `${each.transactionalId ?? `producer ${each.producerId}`} in ${partitionName(each)} (${each.coordinatorState ?? 'no coordinator state'})`,
   )
@@ -96,12 +96,12 @@ async function groupWarnings(cluster: Cluster): Promise<RescueWarning[]> {
     },
   )
   // With read_committed, those ends stop at an open transaction.
-  const places = new Map(ahead.map((each) => [partitionName(each), each]))
-  const ends = await probeOffsets(cluster, [...places.values()], latest, 0)
-  const names = ahead.flatMap(({ groupId, offset, ...place }) => {
-    const end = ends.get(partitionName(place))
+  const topicPartitions = new Map(ahead.map((each) => [partitionName(each), each]))
+  const ends = await probeOffsets(cluster, [...topicPartitions.values()], latest, 0)
+  const names = ahead.flatMap(({ groupId, offset, ...topicPartition }) => {
+    const end = ends.get(partitionName(topicPartition))
     return typeof end === 'number' && offset > end
-      ? `${groupId} in ${partitionName(place)} (at ${offset}, end ${end})`
+      ? `${groupId} in ${partitionName(topicPartition)} (at ${offset}, end ${end})`
       : []
   })
   if (names.length === 0) return []

@@ -5,7 +5,7 @@ import type { ConfigChange, ConfigResource } from './configs.ts'
 import { describeLogDirs } from './log-dirs.ts'
 import { type RetentionChange, retentionChanges } from './retention-change.ts'
 
-/** The records or bytes at stake in each partition that could be checked. */
+/** The records or bytes that would be deleted in each partition that could be checked. */
 type Amounts = ReadonlyMap<RetentionChange, number>
 
 /** Warns if a shorter or smaller retention, or a new cleanup policy, would delete records that exist now. */
@@ -26,13 +26,17 @@ export async function retentionWarnings(
     warnings.push(
       `This may delete records of ${someOf([...uncheckedTopics])}: the settings that would apply could not be read`,
     )
-  for (const [ms, places] of lowered('ms')) {
-    const counts = await recordsBefore(cluster, places, BigInt(Math.max(0, cluster.platform.clock.now() - ms)))
-    warnings.push(...warningsOf(`retention.ms=${ms}`, places, counts, (sum) => `up to ${counted(sum, 'record')}`))
+  for (const [ms, topicPartitions] of lowered('ms')) {
+    const counts = await recordsBefore(cluster, topicPartitions, BigInt(Math.max(0, cluster.platform.clock.now() - ms)))
+    warnings.push(
+      ...warningsOf(`retention.ms=${ms}`, topicPartitions, counts, (sum) => `up to ${counted(sum, 'record')}`),
+    )
   }
-  for (const [bytes, places] of lowered('bytes')) {
-    const excess = await excessBytes(cluster, places)
-    warnings.push(...warningsOf(`retention.bytes=${bytes}`, places, excess, (sum) => `up to ${counted(sum, 'byte')}`))
+  for (const [bytes, topicPartitions] of lowered('bytes')) {
+    const excess = await excessBytes(cluster, topicPartitions)
+    warnings.push(
+      ...warningsOf(`retention.bytes=${bytes}`, topicPartitions, excess, (sum) => `up to ${counted(sum, 'byte')}`),
+    )
   }
   const compacted = all.filter(({ before, after }) => after.compacts && !before.compacts)
   const counts = await recordsBefore(cluster, compacted, latest)
@@ -41,40 +45,44 @@ export async function retentionWarnings(
 
 function warningsOf(
   cause: string,
-  places: readonly RetentionChange[],
+  topicPartitions: readonly RetentionChange[],
   amounts: Amounts,
   lossOf: (sum: number) => string,
 ): string[] {
-  const losing = places.filter((place) => (amounts.get(place) ?? 0) > 0)
-  const sum = losing.reduce((total, place) => total + amounts.get(place)!, 0)
-  const unchecked = places.filter((place) => !amounts.has(place))
+  const losing = topicPartitions.filter((topicPartition) => (amounts.get(topicPartition) ?? 0) > 0)
+  const sum = losing.reduce((total, topicPartition) => total + amounts.get(topicPartition)!, 0)
+  const unchecked = topicPartitions.filter((topicPartition) => !amounts.has(topicPartition))
   const warnings = losing.length > 0 ? [`${cause} would delete ${lossOf(sum)} of ${topicsOf(losing)}`] : []
   if (unchecked.length === 0) return warnings
   const reason = `${counted(unchecked.length, 'partition')} could not be checked`
   return [...warnings, `${cause} may delete records of ${topicsOf(unchecked)}: ${reason}`]
 }
 
-function topicsOf(places: readonly RetentionChange[]): string {
-  const where = places.some(({ isTiered }) => isTiered) ? ', also in tiered storage' : ''
-  return `${someOf([...new Set(places.map(({ topic }) => topic))])}${where}`
+function topicsOf(topicPartitions: readonly RetentionChange[]): string {
+  const where = topicPartitions.some(({ isTiered }) => isTiered) ? ', also in tiered storage' : ''
+  return `${someOf([...new Set(topicPartitions.map(({ topic }) => topic))])}${where}`
 }
 
-async function recordsBefore(cluster: Cluster, places: readonly RetentionChange[], time: bigint): Promise<Amounts> {
-  const led = places.filter(({ leaderId }) => leaderId >= 0)
+async function recordsBefore(
+  cluster: Cluster,
+  topicPartitions: readonly RetentionChange[],
+  time: bigint,
+): Promise<Amounts> {
+  const led = topicPartitions.filter(({ leaderId }) => leaderId >= 0)
   const answers = await Promise.all([earliest, time, latest].map((at) => probeOffsets(cluster, led, at, 0)))
   const counts = new Map<RetentionChange, number>()
-  for (const place of led) {
-    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(place)))
+  for (const topicPartition of led) {
+    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(topicPartition)))
     const until = typeof kept === 'number' && kept >= 0 ? kept : end
-    if (typeof start === 'number' && typeof until === 'number') counts.set(place, until - start)
+    if (typeof start === 'number' && typeof until === 'number') counts.set(topicPartition, until - start)
   }
   return counts
 }
 
 /** A segment that is both on the disk and in tiered storage counts twice. */
-async function excessBytes(cluster: Cluster, places: readonly RetentionChange[]): Promise<Amounts> {
+async function excessBytes(cluster: Cluster, topicPartitions: readonly RetentionChange[]): Promise<Amounts> {
   const excess = new Map<RetentionChange, number>()
-  for (const [leaderId, led] of Map.groupBy(places, ({ leaderId }) => leaderId)) {
+  for (const [leaderId, led] of Map.groupBy(topicPartitions, ({ leaderId }) => leaderId)) {
     if (leaderId < 0) continue
     const described = cluster.unlessReplaced(leaderId, 'listed', describeLogDirs(cluster, leaderId, led))
     const directories = await described.catch((error: unknown) => {
@@ -82,10 +90,10 @@ async function excessBytes(cluster: Cluster, places: readonly RetentionChange[])
       throw error
     })
     const replicas = new Map(directories.flatMap(({ replicas }) => replicas).map((each) => [partitionName(each), each]))
-    for (const place of led) {
-      const replica = replicas.get(partitionName(place))
+    for (const topicPartition of led) {
+      const replica = replicas.get(partitionName(topicPartition))
       if (replica !== undefined)
-        excess.set(place, replica.bytes + (replica.tiering?.remoteBytes ?? 0) - place.after.bytes)
+        excess.set(topicPartition, replica.bytes + (replica.tiering?.remoteBytes ?? 0) - topicPartition.after.bytes)
     }
   }
   return excess

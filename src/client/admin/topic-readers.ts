@@ -40,7 +40,7 @@ export async function readersOf(
 
 function assigns(assignment: Buffer, topic: string): boolean {
   try {
-    return assignedPartitions(assignment).some((place) => place.topic === topic)
+    return assignedPartitions(assignment).some((topicPartition) => topicPartition.topic === topic)
   } catch {
     return false // a group's leader may send any bytes, and must not hide the other groups
   }

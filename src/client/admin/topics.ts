@@ -135,10 +135,12 @@ export async function describeTopic(
 ): Promise<TopicDescription> {
   const topic = await cluster.topic(name)
   const { partitions } = topic
-  const places = partitions.filter(({ leaderId }) => leaderId >= 0).map(({ partition }) => ({ topic: name, partition }))
+  const topicPartitions = partitions
+    .filter(({ leaderId }) => leaderId >= 0)
+    .map(({ partition }) => ({ topic: name, partition }))
   const [first, end, configs, underReplicated] = await Promise.all([
-    probeOffsets(cluster, places, earliest),
-    probeOffsets(cluster, places, latest),
+    probeOffsets(cluster, topicPartitions, earliest),
+    probeOffsets(cluster, topicPartitions, latest),
     describeConfigs(cluster, { kind: 'topic', name }),
     findUnderReplicated(cluster, [topic]),
   ])

@@ -52,7 +52,7 @@ class Tally {
 }
 
 /** A partition that has no leader, or lacks a replica. */
-export interface AilingPartition extends TopicPartition {
+export interface UnhealthyPartition extends TopicPartition {
   readonly isOffline: boolean
   readonly isBelowMinIsr: boolean
   /** The controller knows no replica to have all records. */
@@ -66,7 +66,7 @@ export interface AilingPartition extends TopicPartition {
 }
 
 /** Each partition counts under one cause. */
-export function causesOf(downBrokers: readonly number[], partitions: Iterable<AilingPartition>): Cause[] {
+export function causesOf(downBrokers: readonly number[], partitions: Iterable<UnhealthyPartition>): Cause[] {
   const tallies = new Map(faults.map((fault) => [fault, new Tally()]))
   for (const id of downBrokers) tallies.get('down')!.nodes.add(id)
   for (const partition of partitions) {
@@ -108,7 +108,7 @@ export function offlineTopics(partitions: readonly TopicPartition[]): Cause['top
   return tally.topics
 }
 
-function blame(partition: AilingPartition): { fault: Fault; nodes: readonly number[] } {
+function blame(partition: UnhealthyPartition): { fault: Fault; nodes: readonly number[] } {
   const { isOffline, isUntrusted, isr, elr, replicas, addingReplicas } = partition
   const missing = replicas.filter((id) => !isr.includes(id) && !addingReplicas.includes(id))
   // An offline partition waits for a replica that has all its records.

@@ -51,7 +51,7 @@ export interface SliceSize {
  */
 export function* slicesOf(
   batches: Iterable<FetchedBatch>,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   unpack: (batch: BatchView) => Buffer | undefined = (batch) => openRecordBytes(batch, maxConsumedBatchBytes),
   size = usualSlice,
 ): Generator<Slice> {
@@ -62,7 +62,7 @@ export function* slicesOf(
     const unpacked = isVisible ? unpack(batch) : undefined
     for (const record of unpacked === undefined ? [] : readRecords(batch, unpacked)) {
       const { key, value, headers } = record
-      records.push(located(record, place, batch))
+      records.push(located(record, topicPartition, batch))
       sizeBytes += (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers) + headerBytes * headers.length
       if (records.length < size.records && sizeBytes < size.bytes) continue
       yield { records, nextOffset: record.offset + 1 }
@@ -85,7 +85,7 @@ export function located(
 /** The whole batches of fetched bytes. Throws `CorruptBatchError` when it reaches a damaged one. */
 export function* batchesOf(
   bytes: Buffer,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   aborted: AbortedTransactions,
 ): Generator<FetchedBatch> {
   const ahead = (aborted ?? []).toSorted((left, right) => right.firstOffset - left.firstOffset)
@@ -96,7 +96,7 @@ export function* batchesOf(
   while (bytes.length - position >= batchPrefixBytes) {
     const check = checkAt(position)
     if (check === 'truncated') break
-    if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(place)} is damaged (${check})`)
+    if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(topicPartition)} is damaged (${check})`)
     const batch = new BatchView(bytes, position)
     while (ahead.length > 0 && ahead.at(-1)!.firstOffset <= batch.lastOffset) aborting.add(ahead.pop()!.producerId)
     if (batch.isControl) aborting.delete(batch.producerId)

@@ -101,21 +101,24 @@ export class ClassicProtocol implements GroupProtocol {
     const synced = await coordinator.ask((connection) => connection.call(apis.SyncGroup, sync, joinTimeout))
     if (!this.#isAccepted('Synchronizing', synced.errorCode)) return { nextMs: 50 }
     this.#mustJoin = false
-    const places = this.#subscribedOf(assignedPartitions(synced.assignment), topics)
-    const target = places.map((place) => ({ ...place, topicId: subscription.shapes.get(place.topic)?.topicId }))
+    const topicPartitions = this.#subscribedOf(assignedPartitions(synced.assignment), topics)
+    const target = topicPartitions.map((topicPartition) => ({
+      ...topicPartition,
+      topicId: subscription.shapes.get(topicPartition.topic)?.topicId,
+    }))
     return { target, nextMs: heartbeatMs }
   }
 
   /** A leader on kafkajs divides its own topics among all members, whatever they have subscribed to. */
-  #subscribedOf(places: readonly TopicPartition[], topics: readonly string[]): readonly TopicPartition[] {
+  #subscribedOf(topicPartitions: readonly TopicPartition[], topics: readonly string[]): readonly TopicPartition[] {
     const { coordinator, onProblem } = this.#options
     const isSubscribed = new Set(topics)
-    const foreign = [...new Set(places.map(({ topic }) => topic))].filter((topic) => !isSubscribed.has(topic))
+    const foreign = [...new Set(topicPartitions.map(({ topic }) => topic))].filter((topic) => !isSubscribed.has(topic))
     if (foreign.length > 0) {
       const message = `The leader of group ${coordinator.groupId} has assigned partitions of ${foreign.join(', ')} to this consumer, which has not subscribed to them. They are not read until all members have the same topics`
       onProblem(new ClientError('ASSIGNMENT_IGNORED', message))
     }
-    return places.filter(({ topic }) => isSubscribed.has(topic))
+    return topicPartitions.filter(({ topic }) => isSubscribed.has(topic))
   }
 
   /** Each member's assignment, if this member leads the group. */
@@ -132,8 +135,8 @@ export class ClassicProtocol implements GroupProtocol {
       (name) => [name, subscription.shapes.get(name)?.partitionCount ?? 0] as const,
     )
     const assign = assignors.get(protocolName ?? '') ?? assignRanges
-    return [...assign(subscriptions, new Map(counts))].map(([memberId, places]) => {
-      const topics = groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
+    return [...assign(subscriptions, new Map(counts))].map(([memberId, topicPartitions]) => {
+      const topics = groupByTopic(topicPartitions).map(([topic, partitions]) => ({ topic, partitions }))
       return { memberId, assignment: encodeVersioned(ConsumerProtocolAssignment, 1, { assignedPartitions: topics }) }
     })
   }

@@ -46,12 +46,12 @@ export interface CommitterOptions {
   /** Outputs were taken or dropped, so there is room for more. */
   onRoom(): void
   /** The partition's transaction has failed, or its outcome is unknown. Only the group's stable offset tells where to go on. */
-  onInDoubt(partition: OwnedPartition): void
+  onUnknownOutcome(partition: OwnedPartition): void
 }
 
 interface Commit extends PartitionCommit {
   readonly owned: OwnedPartition
-  /** The group has this offset already. So a failure leaves nothing in doubt, and is not retried. */
+  /** The group has this offset already. So a failure leaves no outcome unknown, and is not retried. */
   readonly isRepeat: boolean
   /** The first of the partition's `commitWaiters`, which this commit satisfies. */
   readonly waiterCount: number
@@ -162,7 +162,7 @@ export class Committer {
   /** Like `drop`, for a partition that this consumer does not start again. */
   release(partition: OwnedPartition): void {
     this.drop(partition)
-    this.#failing.delete(partitionName(partition.place))
+    this.#failing.delete(partitionName(partition.topicPartition))
   }
 
   close(): void {
@@ -201,7 +201,7 @@ export class Committer {
       if (!isWanted || isRepeat) for (const resolve of owned.commitWaiters.splice(0)) resolve()
       if (!isWanted) continue
       const waiterCount = taken?.isAll === false ? 0 : owned.commitWaiters.length
-      commits.push({ ...owned.place, topicId: owned.topicId, ...position, owned, isRepeat, waiterCount })
+      commits.push({ ...owned.topicPartition, topicId: owned.topicId, ...position, owned, isRepeat, waiterCount })
       owned.sentOffset = position.offset
       for (const output of taken?.outputs ?? []) outputs.push(output)
       sizeBytes += taken?.sizeBytes ?? 0
@@ -263,7 +263,7 @@ export class Committer {
 
   /** Throws unless the next transaction is likely to succeed, so that no series of failures goes unreported. */
   #onAborted(error: unknown, commits: readonly Commit[], sizeBytes: number, durationMs: number): false {
-    const { platform, member, backlog, pacing, onInDoubt } = this.#options
+    const { platform, member, backlog, pacing, onUnknownOutcome } = this.#options
     const { timeoutMs } = backlog
     const errorCode = refusalOf(error)?.errorCode ?? ErrorCode.NONE
     const isAbort = abortCodes.includes(errorCode)
@@ -276,7 +276,7 @@ export class Committer {
       const count = 1 + (this.#failing.get(partitionName(commit))?.count ?? 0)
       this.#failing.set(partitionName(commit), { count, untilOffset: Math.min(offset, owned.storedOffset + 1) })
       failureCount = Math.max(failureCount, count)
-      onInDoubt(owned)
+      onUnknownOutcome(owned)
     }
     if (isAbort) member.wake()
     if (isLate) {

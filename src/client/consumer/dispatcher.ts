@@ -76,7 +76,7 @@ export class Dispatcher {
     this.#maxBusyCount = options.handling.concurrency
   }
 
-  open(place: Assigned): OwnedPartition {
+  open(topicPartition: Assigned): OwnedPartition {
     const { concurrency, maxRecords } = this.#handling
     const isSerial = concurrency === 1 || maxRecords !== undefined
     const limits = {
@@ -84,7 +84,7 @@ export class Dispatcher {
       maxBytes: windowBytes,
       overtakes: this.#options.claim === undefined,
     }
-    return new OwnedPartition(place, limits, this.#backlog)
+    return new OwnedPartition(topicPartition, limits, this.#backlog)
   }
 
   set isPaused(isPaused: boolean) {
@@ -138,7 +138,7 @@ export class Dispatcher {
       this.#checkDrained(partition)
     })
     const giveUp = () => {
-      const message = `The handler has not ended within ${timeoutMs} ms of the release of ${partitionName(partition.place)}. A handler must not await stop() or close(), which wait for it`
+      const message = `The handler has not ended within ${timeoutMs} ms of the release of ${partitionName(partition.topicPartition)}. A handler must not await stop() or close(), which wait for it`
       this.abort(partition, new ClientError('PARTITION_REVOKED', message))
       for (const attempt of running) this.#end(attempt)
     }

@@ -3,7 +3,7 @@ import { CorruptBatchError, maxConsumedBatchBytes, openRecordBytes, RecordCursor
 import { type AbortedTransactions, batchesOf, type FetchedBatch } from './batches.ts'
 import { LazyRecord } from './lazy-record.ts'
 
-/** A place between two records of a partition. */
+/** A position between two records of a partition. */
 export interface Position {
   /** The next offset to read. */
   readonly offset: number
@@ -27,7 +27,7 @@ const lossTexts = {
 /** The next record of a partition cannot be read, so going on may skip or repeat records. */
 export class LostPositionError extends RookeryError {
   override readonly code: keyof typeof lossTexts
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   readonly offset: number
   /** For a truncation: the first offset at which the log differs from what was read. */
   readonly divergesAt: number | undefined
@@ -37,7 +37,7 @@ export class LostPositionError extends RookeryError {
     const where = divergesAt === undefined ? '' : ` to offset ${divergesAt}`
     super(`${subject} of ${partitionName(topic, partition)} ${lossTexts[code]}${where}`)
     this.code = code
-    this.place = { topic, partition }
+    this.topicPartition = { topic, partition }
     this.offset = offset
     this.divergesAt = divergesAt
   }
@@ -67,7 +67,7 @@ export class Feed implements TopicPartition {
   /** The position comes from outside, and nothing was read behind it yet. A tool may have committed any epoch with it. */
   isEpochForeign = true
   /** The epoch of a position that the leader has not known, or -1. The leader may be the one that is behind. */
-  doubtedEpoch = -1
+  unverifiedEpoch = -1
   /** The leader's refusals of `fetchFrom` itself, in a row. */
   refusalCount = 0
   /** For a start at a time: the end before the search. It is the start if no record is that late. */
@@ -144,7 +144,7 @@ export class Feed implements TopicPartition {
     if (last === undefined) return false
     this.fetchFrom = { offset: last.batch.lastOffset + 1, leaderEpoch: this.#epochOf(last.batch) }
     this.isEpochForeign = false
-    this.doubtedEpoch = -1
+    this.unverifiedEpoch = -1
     return true
   }
 

@@ -38,8 +38,10 @@ export interface GroupConsumerOptions {
   newRetries(lasting?: Set<Outage>): Retries
   /** Reports a problem that does not stop the consumer. */
   onProblem(error: unknown): void
-  /** Chooses what to read in each partition, given the group's position. The results are in the order of `places`. */
-  rangesOf(places: readonly (Assigned & { readonly committed: Position | null })[]): Promise<readonly ReadRange[]>
+  /** Chooses what to read in each partition, given the group's position. The results are in the order of `topicPartitions`. */
+  rangesOf(
+    topicPartitions: readonly (Assigned & { readonly committed: Position | null })[],
+  ): Promise<readonly ReadRange[]>
   /** Returns where to go on. A rejection stops the consumer. */
   onLostPosition(error: LostPositionError): Promise<Start>
   /** Partitions were lost without a release. */
@@ -101,8 +103,8 @@ export class GroupConsumer {
       ...options,
       coordinator: this.#coordinator,
       retries: { wait: (error) => current().wait(error), reset: () => current().reset() },
-      start: (places) => this.#start(places),
-      release: (place) => this.#release(this.#partitions.get(partitionName(place))!),
+      start: (topicPartitions) => this.#start(topicPartitions),
+      release: (topicPartition) => this.#release(this.#partitions.get(partitionName(topicPartition))!),
       loseAll: () => this.#onFenced(),
       onAssignment: () => this.#onAssignment(),
     })
@@ -147,7 +149,7 @@ export class GroupConsumer {
         if (this.#pacing.recentBlockMs > 0) this.#dispatcher.hold(ended)
       },
       onRoom: () => this.#dispatcher.onRoom(),
-      onInDoubt: (partition) => void this.#restart(partition),
+      onUnknownOutcome: (partition) => void this.#restart(partition),
     })
   }
 
@@ -253,21 +255,21 @@ export class GroupConsumer {
     if (wasBusy) this.#pacing.onLostWork()
     for (const each of held) {
       if (commits === 'after' && each.window.finished.offset > each.storedOffset)
-        this.#unsaved.set(partitionName(each.place), each)
+        this.#unsaved.set(partitionName(each.topicPartition), each)
     }
     const blockMs = this.#pacing.recentBlockMs
-    const names = held.map(({ place }) => partitionName(place)).join(', ')
+    const names = held.map(({ topicPartition }) => partitionName(topicPartition)).join(', ')
     const advice = blockMs >= sessionTimeoutMs / 4 ? `. ${blockingAdvice(blockMs)}` : ''
     const message = `Group ${groupId} has dropped this consumer, or could not be reached for a whole session. Its work on ${names} since the last commit may be repeated${advice}`
     onFenced?.(new ClientError('PARTITION_LOST', message))
   }
 
-  #start(places: readonly Assigned[]): void {
-    const partitions = places.map((place) => this.#dispatcher.open(place))
-    for (const partition of partitions) this.#partitions.set(partitionName(partition.place), partition)
+  #start(topicPartitions: readonly Assigned[]): void {
+    const partitions = topicPartitions.map((topicPartition) => this.#dispatcher.open(topicPartition))
+    for (const partition of partitions) this.#partitions.set(partitionName(partition.topicPartition), partition)
     const firstPass = deferred<void>()
     this.#placing = firstPass.promise
-    this.#place(partitions, firstPass.resolve).then(firstPass.resolve, (error: unknown) => this.#fail(error))
+    this.#topicPartition(partitions, firstPass.resolve).then(firstPass.resolve, (error: unknown) => this.#fail(error))
   }
 
   #onAssignment(): void {
@@ -277,7 +279,7 @@ export class GroupConsumer {
   }
 
   /** Gives the partitions their feeds. `onPass` is called when those without an open transaction have theirs. */
-  async #place(partitions: readonly OwnedPartition[], onPass: () => void): Promise<void> {
+  async #topicPartition(partitions: readonly OwnedPartition[], onPass: () => void): Promise<void> {
     const { cluster, groupId, rangesOf, newRetries } = this.#options
     const isWanted = ({ drained }: OwnedPartition) => drained === undefined && !this.#isStopping
     const retries = newRetries()
@@ -285,15 +287,17 @@ export class GroupConsumer {
     await this.#committer.settled
     for (let left = partitions.filter(isWanted); left.length > 0; left = left.filter(isWanted)) {
       try {
-        const places = left.map(({ place }) => place)
-        const positions = await fetchPositions(this.#coordinator, places, cluster.isolationLevel === 1)
-        const stable = left.filter(({ place }) => positions.has(partitionName(place)))
+        const topicPartitions = left.map(({ topicPartition }) => topicPartition)
+        const positions = await fetchPositions(this.#coordinator, topicPartitions, cluster.isolationLevel === 1)
+        const stable = left.filter(({ topicPartition }) => positions.has(partitionName(topicPartition)))
         const resumed = await Promise.all(
-          stable.map((each) => this.#resume(each, positions.get(partitionName(each.place))!)),
+          stable.map((each) => this.#resume(each, positions.get(partitionName(each.topicPartition))!)),
         )
-        const ranges = await rangesOf(stable.map(({ place }, i) => ({ ...place, committed: resumed[i]! })))
+        const ranges = await rangesOf(
+          stable.map(({ topicPartition }, i) => ({ ...topicPartition, committed: resumed[i]! })),
+        )
         for (const [i, partition] of stable.entries()) if (isWanted(partition)) this.#begin(partition, ranges[i]!)
-        left = left.filter(({ place }) => !positions.has(partitionName(place)))
+        left = left.filter(({ topicPartition }) => !positions.has(partitionName(topicPartition)))
         await Promise.all(stable.map((partition) => this.#committer.flush(partition)))
         onPass()
         if (left.length > 0)
@@ -310,7 +314,7 @@ export class GroupConsumer {
    * then are committed first. Otherwise a handler that blocks for a whole session would get its record for ever.
    */
   async #resume(partition: OwnedPartition, stable: Position | null): Promise<Position | null> {
-    const name = partitionName(partition.place)
+    const name = partitionName(partition.topicPartition)
     const earlier = this.#unsaved.get(name)
     const offset = stable?.offset ?? -1
     this.#unsaved.delete(name)
@@ -325,16 +329,16 @@ export class GroupConsumer {
   }
 
   #begin(partition: OwnedPartition, { start, endOffset }: ReadRange): void {
-    const { place } = partition
-    const feed = new Feed(place, start, endOffset)
-    const lastId = this.#topicIds.get(partitionName(place))
+    const { topicPartition } = partition
+    const feed = new Feed(topicPartition, start, endOffset)
+    const lastId = this.#topicIds.get(partitionName(topicPartition))
     feed.topicId = partition.topicId
     // The broker forgets the offsets of a deleted topic. If the new topic has some, another member has dealt with the loss.
     if (lastId !== undefined && lastId !== (feed.topicId ?? lastId) && partition.committed === undefined) {
       feed.startAt({ offset: -1, leaderEpoch: -1 })
-      feed.fault = new LostPositionError('TOPIC_RECREATED', place, -1)
+      feed.fault = new LostPositionError('TOPIC_RECREATED', topicPartition, -1)
     }
-    if (feed.topicId !== undefined) this.#topicIds.set(partitionName(place), feed.topicId)
+    if (feed.topicId !== undefined) this.#topicIds.set(partitionName(topicPartition), feed.topicId)
     partition.feed = feed
     this.#prefetcher.add(feed)
     this.#dispatcher.wake(partition)
@@ -363,9 +367,9 @@ export class GroupConsumer {
     // The commit that was under way has set it again.
     partition.committed = undefined
     if (isRecreated) {
-      partition.topicId = cluster.cachedTopic(loss.place.topic)?.topicId
+      partition.topicId = cluster.cachedTopic(loss.topicPartition.topic)?.topicId
       partition.storedOffset = -1
-      this.#topicIds.delete(partitionName(loss.place))
+      this.#topicIds.delete(partitionName(loss.topicPartition))
     }
     this.#begin(partition, { start, endOffset })
   }
@@ -377,16 +381,16 @@ export class GroupConsumer {
     if (partition.feed !== undefined) this.#prefetcher.remove(partition.feed)
     await this.#dispatcher.drain(partition, this.#drainMs)
     // The group may have given the new topic's partition to another member, and then refuses every commit for it.
-    const isRecreated = partition.topicId !== partition.place.topicId && !this.#isStopping
+    const isRecreated = partition.topicId !== partition.topicPartition.topicId && !this.#isStopping
     const limitMs = Math.min(timeoutMs, isRecreated ? catchUpTimeoutMs : lastCommitTimeoutMs)
     const isOverdue = (await within(platform.timers, limitMs, this.#committer.flush(partition))) === 'overdue'
     // In a rebalance the next owner repeats the records. At a stop the caller must learn of it.
     if (isOverdue && this.#isStopping) {
-      const message = `The offset of ${partitionName(partition.place)} was not committed within ${limitMs} ms`
+      const message = `The offset of ${partitionName(partition.topicPartition)} was not committed within ${limitMs} ms`
       this.#fail(new ClientError('COMMIT_FAILED', message, { cause: this.#committer.lastError }))
     }
     this.#committer.release(partition)
-    this.#partitions.delete(partitionName(partition.place))
+    this.#partitions.delete(partitionName(partition.topicPartition))
   }
 
   /** Drops everything that is not committed, and reads on from the group's stable offset. */
@@ -394,7 +398,7 @@ export class GroupConsumer {
     if (partition.isLost) return
     this.#lose(partition, 'Its transaction has failed')
     await this.#dispatcher.drain(partition, this.#drainMs)
-    if (!this.#releasing.has(partition) && !this.#isStopping) this.#start([partition.place])
+    if (!this.#releasing.has(partition) && !this.#isStopping) this.#start([partition.topicPartition])
   }
 
   #loseAll(): void {
@@ -402,7 +406,7 @@ export class GroupConsumer {
   }
 
   #lose(partition: OwnedPartition, reason: string): void {
-    const message = `The work on ${partitionName(partition.place)} will not be committed. ${reason}`
+    const message = `The work on ${partitionName(partition.topicPartition)} will not be committed. ${reason}`
     if (partition.feed !== undefined) this.#prefetcher.remove(partition.feed)
     partition.feed = undefined
     this.#dispatcher.abort(partition, new ClientError('PARTITION_LOST', message))

@@ -27,10 +27,10 @@ const topicIdVersion = 10
  */
 export async function fetchPositions(
   coordinator: Coordinator,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   requireStable: boolean,
 ): Promise<ReadonlyMap<string, Position | null>> {
-  const topics = groupByTopic(places).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
+  const topics = groupByTopic(topicPartitions).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
   const request = { groupId: coordinator.groupId, topics, requireStable }
   const response = await coordinator.ask((connection) => connection.call(apis.OffsetFetch, request))
   coordinator.check('Offsets', response.errorCode)

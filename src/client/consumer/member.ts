@@ -15,9 +15,9 @@ export interface MemberOptions extends ProtocolOptions {
   /** Never tries the consumer protocol. */
   readonly isClassic: boolean
   readonly retries: Retries
-  start(places: readonly Assigned[]): void
+  start(topicPartitions: readonly Assigned[]): void
   /** Resolves when the partition's handlers have ended and its last commit is over. Never rejects. */
-  release(place: Assigned): Promise<void>
+  release(topicPartition: Assigned): Promise<void>
   /** The partitions may belong to others already. Their releases follow. */
   loseAll(): void
   /** Called after the starts and releases of each assignment, also of an empty one. */
@@ -173,13 +173,13 @@ export class Member {
 
   #apply({ start, release }: OwnershipChange): void {
     if (start.length > 0) this.#options.start(start)
-    for (const place of release) void this.#release(place)
+    for (const topicPartition of release) void this.#release(topicPartition)
     if (this.#isOver) this.#hasReleasedAll.resolve()
   }
 
-  async #release(place: Assigned): Promise<void> {
-    await this.#options.release(place)
-    this.#apply(this.#ownership.released(place))
+  async #release(topicPartition: Assigned): Promise<void> {
+    await this.#options.release(topicPartition)
+    this.#apply(this.#ownership.released(topicPartition))
     this.#alarm.wake()
   }
 }

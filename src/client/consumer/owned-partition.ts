@@ -80,7 +80,7 @@ const recordOverheadBytes = 10
 
 /** The state of one partition, from its assignment to its release. A partition that is assigned again gets a new one. */
 export class OwnedPartition {
-  readonly place: Assigned
+  readonly topicPartition: Assigned
   readonly window: Window<Task>
   /** The id of the topic whose offsets the window holds. */
   topicId: Uuid | undefined
@@ -119,15 +119,15 @@ export class OwnedPartition {
   #orphanCount = 0
   readonly #backlog: Backlog
 
-  constructor(place: Assigned, limits: Omit<WindowOptions<Task>, 'onPassed'>, backlog: Backlog) {
+  constructor(topicPartition: Assigned, limits: Omit<WindowOptions<Task>, 'onPassed'>, backlog: Backlog) {
     this.#backlog = backlog
-    this.place = place
-    this.topicId = place.topicId
+    this.topicPartition = topicPartition
+    this.topicId = topicPartition.topicId
     this.window = new Window({ ...limits, onPassed: (_, entry) => this.#keep(entry) })
   }
 
   statusAt(nowMs: number): PartitionStatus {
-    const { topic, partition } = this.place
+    const { topic, partition } = this.topicPartition
     const { offset } = this.window.finished
     const endOffset = this.feed?.knownEndOffset ?? -1
     const lag = offset < 0 || endOffset < 0 ? null : Math.max(0, endOffset - offset)

@@ -24,11 +24,13 @@ export interface OwnershipChange {
 }
 
 export class Ownership {
-  readonly #partitions = new Map<string, { readonly place: Assigned; state: 'owned' | 'revoked' | 'lost' }>()
+  readonly #partitions = new Map<string, { readonly topicPartition: Assigned; state: 'owned' | 'revoked' | 'lost' }>()
   #target: ReadonlyMap<string, Assigned> = new Map()
 
   get held(): Assigned[] {
-    return [...this.#partitions.values()].filter(({ state }) => state !== 'lost').map(({ place }) => place)
+    return [...this.#partitions.values()]
+      .filter(({ state }) => state !== 'lost')
+      .map(({ topicPartition }) => topicPartition)
   }
 
   /** Nothing is owned, and every release is over. */
@@ -37,19 +39,19 @@ export class Ownership {
   }
 
   retarget(target: readonly Assigned[]): OwnershipChange {
-    this.#target = new Map(target.map((place) => [partitionName(place), place]))
+    this.#target = new Map(target.map((topicPartition) => [partitionName(topicPartition), topicPartition]))
     const release: Assigned[] = []
     for (const [name, each] of this.#partitions) {
       const wanted = this.#target.get(name)
-      if (each.state !== 'owned' || (wanted !== undefined && wanted.topicId === each.place.topicId)) continue
+      if (each.state !== 'owned' || (wanted !== undefined && wanted.topicId === each.topicPartition.topicId)) continue
       each.state = 'revoked'
-      release.push(each.place)
+      release.push(each.topicPartition)
     }
     return { start: [...this.#target.keys()].flatMap((name) => this.#maybeStart(name)), release }
   }
 
-  released(place: Assigned): OwnershipChange {
-    const name = partitionName(place)
+  released(topicPartition: Assigned): OwnershipChange {
+    const name = partitionName(topicPartition)
     this.#partitions.delete(name)
     return { start: this.#maybeStart(name), release: [] }
   }
@@ -61,9 +63,9 @@ export class Ownership {
   }
 
   #maybeStart(name: string): Assigned[] {
-    const place = this.#target.get(name)
-    if (place === undefined || this.#partitions.has(name)) return []
-    this.#partitions.set(name, { place, state: 'owned' })
-    return [place]
+    const topicPartition = this.#target.get(name)
+    if (topicPartition === undefined || this.#partitions.has(name)) return []
+    this.#partitions.set(name, { topicPartition, state: 'owned' })
+    return [topicPartition]
   }
 }

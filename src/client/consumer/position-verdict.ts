@@ -1,4 +1,4 @@
-/** Decides whether a leader's refusal means that a position is lost. Calling it lost stops a service, so each doubt is cleared first. */
+/** Decides whether a leader's refusal means that a position is lost. Calling it lost stops a service, so every other explanation is ruled out first. */
 import { ErrorCode } from '../../protocol/index.ts'
 import type { RawPartition } from '../fetch-request.ts'
 import { type Feed, LostPositionError, type Position, positionAt } from './feed.ts'
@@ -32,14 +32,14 @@ export function judgePosition(
     // Offsets that were copied from another cluster have its epochs, which this one may never reach.
     if (++feed.refusalCount < maxUnknownEpochTries) return 'ask again'
     feed.refusalCount = 0
-    feed.doubtedEpoch = from.leaderEpoch
+    feed.unverifiedEpoch = from.leaderEpoch
     feed.startAt(positionAt(offset))
     return 'go on'
   }
 
   if (errorCode !== ErrorCode.OFFSET_OUT_OF_RANGE) return 'no matter of the position'
   // A deposed leader that is cut off has a shorter log, and only the epoch would have shown that.
-  if (feed.doubtedEpoch > leaderEpoch) return 'ask again'
+  if (feed.unverifiedEpoch > leaderEpoch) return 'ask again'
   if (++feed.refusalCount > 1) return new LostPositionError('OFFSET_OUT_OF_RANGE', feed, offset)
   // Kafka also answers so for an epoch that its log does not know.
   if (isEpochSuspect) feed.startAt(positionAt(offset))

@@ -61,7 +61,8 @@ export async function* readFeeds({
   }
   for (const range of ranges) add(new Feed(range, range.start, range.endOffset))
   const addNew = () => {
-    for (const place of growing!.partitions) if (!feeds.has(partitionName(place))) add(new Feed(place, earliest))
+    for (const topicPartition of growing!.partitions)
+      if (!feeds.has(partitionName(topicPartition))) add(new Feed(topicPartition, earliest))
   }
   growing?.watch(newRetries(), addNew).catch(fail)
   signal.addEventListener('abort', close)

@@ -48,15 +48,15 @@ export class Upkeep {
     const nowMs = cluster.platform.clock.monotonic()
     const owned = partitions()
     if (nowMs - this.#repeatedAtMs < repeatIntervalMs || owned.length === 0) return
-    const { topics } = await cluster.refresh([...new Set(owned.map(({ place }) => place.topic))])
+    const { topics } = await cluster.refresh([...new Set(owned.map(({ topicPartition }) => topicPartition.topic))])
     const topicIds = new Map(
       topics.flatMap(({ name, errorCode, topicId }) => (errorCode === 0 ? [[name, topicId]] : [])),
     )
     this.#repeatedAtMs = nowMs
     for (const partition of owned) {
-      const { place, topicId = zeroUuid, feed, drained } = partition
+      const { topicPartition, topicId = zeroUuid, feed, drained } = partition
       const isRead = feed !== undefined && feed.fault === undefined && drained === undefined
-      if (isRead && topicIds.get(place.topic) === topicId) repeatCommit(partition)
+      if (isRead && topicIds.get(topicPartition.topic) === topicId) repeatCommit(partition)
     }
   }
 

@@ -106,16 +106,16 @@ export class CoordinatorSession implements ProducerTransaction {
   }
 
   /** Under version 2 the partition's leader tells the coordinator. */
-  includes(place: TopicPartition): boolean {
-    return this.#version === 2 || this.#included.has(partitionName(place))
+  includes(topicPartition: TopicPartition): boolean {
+    return this.#version === 2 || this.#included.has(partitionName(topicPartition))
   }
 
-  async include(places: readonly TopicPartition[]): Promise<void> {
+  async include(topicPartitions: readonly TopicPartition[]): Promise<void> {
     const request = {
       v3AndBelowTransactionalId: this.transactionalId,
       v3AndBelowProducerId: this.identity.producerId,
       v3AndBelowProducerEpoch: this.identity.producerEpoch,
-      v3AndBelowTopics: groupByTopic(places).map(([name, partitions]) => ({ name, partitions })),
+      v3AndBelowTopics: groupByTopic(topicPartitions).map(([name, partitions]) => ({ name, partitions })),
     }
     await this.#call(async (connection) => {
       this.#requireNoAbort()
@@ -132,7 +132,7 @@ export class CoordinatorSession implements ProducerTransaction {
       }
     })
     this.isOpen = true
-    for (const place of places) this.#included.add(partitionName(place))
+    for (const topicPartition of topicPartitions) this.#included.add(partitionName(topicPartition))
   }
 
   async commitOffsets(offsets: readonly ConsumedOffset[], member: GroupMemberIds): Promise<void> {

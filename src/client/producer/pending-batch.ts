@@ -7,7 +7,7 @@ export interface OutgoingRecord extends RecordParts {
   readonly timestamp?: number | undefined
 }
 
-/** The place of a stored record. */
+/** Where a record was stored. */
 export interface SentRecord {
   readonly partition: number
   readonly offset: number

@@ -50,8 +50,8 @@ export interface ProducerTransaction {
   readonly identity: ProducerIdentity
   readonly produceVersion: number
   /** False until the coordinator knows that the transaction writes to the partition. */
-  includes(place: TopicPartition): boolean
-  include(places: readonly TopicPartition[]): Promise<void>
+  includes(topicPartition: TopicPartition): boolean
+  include(topicPartitions: readonly TopicPartition[]): Promise<void>
 }
 
 /** Below the 1 MiB that brokers accept by default. */
@@ -104,7 +104,7 @@ export class Producer {
   #ownIdentity: ProducerIdentity | undefined
   /** The cluster that has given out `#ownIdentity`. */
   #clusterId: string | null | undefined
-  /** A producer id, or a partition's place in the transaction, is being requested. */
+  /** A producer id, or a partition's addition to the transaction, is being requested. */
   #isPreparing = false
   #isScheduled = false
   /** Open batches wait for a response, unless further records make them large enough. */
@@ -492,7 +492,7 @@ export class Producer {
         })
       }
       // A new leader may learn of its partition later than the broker that has named it.
-      const topicExists = this.#cluster.isPatient && outage.error === error && nodeId >= 0
+      const topicExists = this.#cluster.isService && outage.error === error && nodeId >= 0
       if (!hasMoved()) await outage.retryState.wait(outage.error, { topicExists })
     } catch (finalError) {
       queue.failUpTo(outage.sinceMs, finalError)

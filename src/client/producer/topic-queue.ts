@@ -191,7 +191,7 @@ export async function knownOrCreated(
           error instanceof RequestRefusedError && error.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if (!isStillUnknown) throw error
       }
-      if (!cluster.isPatient || cluster.awake.clock.monotonic() >= endMs) throw unknown
+      if (!cluster.isService || cluster.awake.clock.monotonic() >= endMs) throw unknown
       isCreating ||= await createsTopics(cluster)
       if (!isCreating) throw unknown
     }

@@ -73,8 +73,8 @@ export class TopicWriter {
       throw missingPartitionError(this.#options.topic, partition, this.partitionCount)
   }
 
-  /** Throws `RequestRefusedError` if the record alone exceeds the topic's limit. `place` names the record. */
-  async checkSize(record: RecordInput, place: string): Promise<void> {
+  /** Throws `RequestRefusedError` if the record alone exceeds the topic's limit. `location` names the record. */
+  async checkSize(record: RecordInput, location: string): Promise<void> {
     const { topic, codec = 'none' } = this.#options
     // A user may be allowed to write to a topic but not to read its settings.
     const configs = await describeConfigs(this.#cluster, { kind: 'topic', name: topic }).catch(() => [])
@@ -82,7 +82,7 @@ export class TopicWriter {
     const { length } = buildBatch({ records: [record], codec })
     if (length <= limit) return
     const message = `The record has ${length} bytes, but ${topic} has max.message.bytes=${limit}`
-    throw new RequestRefusedError(place, ErrorCode.MESSAGE_TOO_LARGE, message)
+    throw new RequestRefusedError(location, ErrorCode.MESSAGE_TOO_LARGE, message)
   }
 
   /** `partition` when it is given, else by the key's hash, else any. Throws `RequestRefusedError` for one that isn't there. */

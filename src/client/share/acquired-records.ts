@@ -40,7 +40,7 @@ export interface AcquiredRecords {
 /** A broker sends whole batches, which may hold records of other members. Those are skipped. */
 export function acquiredRecordsOf(
   bytes: Buffer,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   acquired: readonly AcquiredRange[],
 ): AcquiredRecords {
   const ranges = acquired.toSorted((left, right) => left.firstOffset - right.firstOffset)
@@ -49,7 +49,9 @@ export function acquiredRecordsOf(
   let damage: CorruptBatchError | undefined
   let missingCodec: MissingCodecError | undefined
   const report = (offset: number, problem: string) => {
-    damage ??= new CorruptBatchError(`The batch near ${partitionName(place)}@${offset} cannot be read: ${problem}`)
+    damage ??= new CorruptBatchError(
+      `The batch near ${partitionName(topicPartition)}@${offset} cannot be read: ${problem}`,
+    )
   }
   let index = 0
   let nextOffset = ranges[0]?.firstOffset ?? 0
@@ -71,7 +73,8 @@ export function acquiredRecordsOf(
         if (record.offset >= endOffset) break
         while (ranges[index]!.lastOffset < record.offset) index++
         const { firstOffset, deliveryCount, retry = null } = ranges[index]!
-        if (record.offset >= firstOffset) records.push({ record: located(record, place, batch), deliveryCount, retry })
+        if (record.offset >= firstOffset)
+          records.push({ record: located(record, topicPartition, batch), deliveryCount, retry })
       }
     } catch (error) {
       if (error instanceof MissingCodecError) missingCodec = error

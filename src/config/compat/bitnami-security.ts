@@ -28,7 +28,7 @@ export function applyBitnamiSecurity(
         typeof value === 'object' ? { text: value.text, parts: [{ path: value.path }] } : { text: value }
       const key = prefix + name
       if (text && !settings.has(key))
-        settings.set(key, { key, text, ...origin, source: 'environment', place: "Bitnami's variables" })
+        settings.set(key, { key, text, ...origin, source: 'environment', location: "Bitnami's variables" })
     }
   }
   const controllers = elementsOf(settings.get('controller.listener.names')).map((name) => name.toUpperCase())

@@ -15,7 +15,7 @@ export function normalizeGroupSettings(settings: Map<string, Setting>, warnings:
   for (const key of [keys.groupConsumerAssignors, keys.groupShareAssignors, keys.groupCoordinatorRebalanceProtocols]) {
     const setting = settings.get(key.name)
     if (setting === undefined) continue
-    const warn = (text: string) => warnings.push(`${key.name} (${setting.place}) ${text}`)
+    const warn = (text: string) => warnings.push(`${key.name} (${setting.location}) ${text}`)
     const kept = new Set<string>()
     for (const element of elementsOf(setting)) {
       const name = (builtInAssignor.exec(element)?.[1] ?? element).toLowerCase()

@@ -14,13 +14,13 @@ export function applyImageDefaults(settings: Map<string, Setting>, logDirs: stri
     if (aboveFile(given) !== undefined) continue
     if (given !== undefined && given.text !== text) {
       const variable = `ROOKERY_${key.toUpperCase().replaceAll('.', '_')}`
-      warnings.push(`${key} (${given.place}) is ignored: the image uses ${text}; set ${variable} to change it`)
+      warnings.push(`${key} (${given.location}) is ignored: the image uses ${text}; set ${variable} to change it`)
     }
-    settings.set(key, { key, text, source: 'environment', place: 'the image' })
+    settings.set(key, { key, text, source: 'environment', location: 'the image' })
   }
   // Probes come from outside the container. A mounted file may change these two.
   for (const [key, text] of Object.entries({ 'http.port': '9644', 'http.host': '::' })) {
-    if (!settings.has(key)) settings.set(key, { key, text, source: 'default', place: 'the image' })
+    if (!settings.has(key)) settings.set(key, { key, text, source: 'default', location: 'the image' })
   }
 }
 
@@ -33,7 +33,7 @@ function defaultListeners(settings: ReadonlyMap<string, Setting>): Record<string
   const listeners = aboveFile(settings.get('listeners'))
   const advertised = aboveFile(settings.get('advertised.listeners'))
   // Bitnami's image is reached from other containers by default, the other images from the host.
-  const isBitnami = [...settings.values()].some(({ place }) => place.startsWith('KAFKA_CFG_'))
+  const isBitnami = [...settings.values()].some(({ location }) => location.startsWith('KAFKA_CFG_'))
   // An empty host is every address, of IPv4 and IPv6.
   const defaults = {
     listeners: 'PLAINTEXT://:9092',
@@ -41,10 +41,10 @@ function defaultListeners(settings: ReadonlyMap<string, Setting>): Record<string
   }
   // Rookery's own variables replace only their key, so that `-p 19092:9092` needs one variable.
   const isPlaintext = (endpoint: string) => /^PLAINTEXT:/i.test(endpoint)
-  if (advertised && (advertised.place.startsWith('KAFKA_') || !elementsOf(advertised).every(isPlaintext))) {
+  if (advertised && (advertised.location.startsWith('KAFKA_') || !elementsOf(advertised).every(isPlaintext))) {
     defaults.listeners = advertised.text.replace(/:\/\/[^,]{0,255}:/g, '://:')
   }
-  if (listeners && (listeners.place.startsWith('KAFKA_') || !elementsOf(listeners).some(isPlaintext))) {
+  if (listeners && (listeners.location.startsWith('KAFKA_') || !elementsOf(listeners).some(isPlaintext))) {
     defaults['advertised.listeners'] = listeners.text.replace(/:\/\/(0\.0\.0\.0|\[::\]):/g, '://:')
   }
   return defaults

@@ -23,20 +23,20 @@ export function applyTlsImageVariables(
 ): ConfigProblem[] {
   const problems: ConfigProblem[] = []
   if (readFile === undefined || !isBrokerEnvironment(env)) return problems
-  for (const [place, key] of Object.entries(variables)) {
-    const name = env[place]?.trim()
+  for (const [location, key] of Object.entries(variables)) {
+    const name = env[location]?.trim()
     const given = settings.get(key)
-    if (!name || given?.source === 'override' || given?.place.startsWith('ROOKERY_')) continue
+    if (!name || given?.source === 'override' || given?.location.startsWith('ROOKERY_')) continue
     const path = posix.resolve(secretsFolder, name)
     try {
-      const value = place.endsWith('FILENAME') ? { text: path } : { text: readFile(path), parts: [{ path }] }
-      settings.set(key, { key, ...value, source: 'environment', place })
+      const value = location.endsWith('FILENAME') ? { text: path } : { text: readFile(path), parts: [{ path }] }
+      settings.set(key, { key, ...value, source: 'environment', location })
     } catch (error) {
       // People put the password itself there by mistake.
       const reason = shortened(messageOf(error).replaceAll(path, 'the file'))
       problems.push({
         key,
-        message: `${place}: expected the name of a file in ${secretsFolder} that holds the password: ${reason}`,
+        message: `${location}: expected the name of a file in ${secretsFolder} that holds the password: ${reason}`,
       })
     }
   }

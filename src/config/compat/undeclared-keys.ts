@@ -23,7 +23,7 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
   if (pemEnd !== undefined) {
     problems.push({
       key: undefined,
-      message: `${pemEnd.place}: each line of PEM text but the last must end with a backslash`,
+      message: `${pemEnd.location}: each line of PEM text but the last must end with a backslash`,
     })
     return []
   }
@@ -34,15 +34,16 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
     settings.has('zookeeper.connect') && settings.get('coordination')?.text.trim() !== 'zookeeper'
   const unused: string[] = []
   for (const setting of all) {
-    const { key, place, source } = setting
+    const { key, location, source } = setting
     if (brokerKeyByName.has(key) || (ignoresZooKeeper && key.startsWith('zookeeper.'))) continue
     const replacement = replacedKeys.get(key)
     // A file may configure any plug-in of Kafka. Overrides and ROOKERY_ variables are written for Rookery.
     const isOfPlugIn = () =>
       source === 'file' && isSettingsFile && !key.startsWith('listener.name.') && intendedKeyOf(key) === undefined
-    if (replacement !== undefined) warnings.push(`${key} (${place}) is ignored: Kafka replaced it with ${replacement}`)
+    if (replacement !== undefined)
+      warnings.push(`${key} (${location}) is ignored: Kafka replaced it with ${replacement}`)
     else if (unenforcedKeys.has(key) && setting.text.trim() !== '') {
-      warnings.push(`${key} (${place}) has no effect: ${unenforcedKeys.get(key)}`)
+      warnings.push(`${key} (${location}) has no effect: ${unenforcedKeys.get(key)}`)
     } else if (isKnownKey(key) || isOfPlugIn()) unused.push(key)
     else problems.push({ key, message: unknownKeyMessage(setting, problems.length < maxListedProblems) })
   }
@@ -71,8 +72,8 @@ export function intendedKeyOf(name: string): string | undefined {
 }
 
 /** The search for a distant key is slow, so it is made only for problems that are listed. */
-function unknownKeyMessage({ key, place }: Setting, isListed: boolean): string {
-  const subject = `${shortened(key)} (${place})`
+function unknownKeyMessage({ key, location }: Setting, isListed: boolean): string {
+  const subject = `${shortened(key)} (${location})`
   const brokerKey = brokerKeyOfTopicKey.get(key)
   if (brokerKey !== undefined) return `${subject} is a topic setting; the broker setting is ${brokerKey}`
   const nearest = isListed ? (intendedKeyOf(key) ?? nearestOf(key, realKeys)) : undefined

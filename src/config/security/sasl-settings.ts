@@ -114,7 +114,7 @@ export class SaslSettings {
     const setting = this.#find(key)
     if (setting === undefined) return `${this.nameOf(key)} is not set`
     const isSecret = key.sensitive || setting.text.includes('@') // an address may hold a password
-    return `${setting.key}=${isSecret ? '(hidden)' : shortened(setting.text)} (${setting.place})`
+    return `${setting.key}=${isSecret ? '(hidden)' : shortened(setting.text)} (${setting.location})`
   }
 
   /** One problem for each key: a second one only follows from the first. */

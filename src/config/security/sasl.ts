@@ -98,7 +98,7 @@ function mechanismConfig(name: SaslMechanism, settings: SaslSettings, isOnly: bo
   if (name !== 'PLAIN') return { name, maxSessionMs }
   const passwords = jaasUsersOf(options)
   if (passwords.size === 0) {
-    const reason = `PLAIN has no users; add user_NAME="PASSWORD" to a PlainLoginModule entry ${jaasPlaces}`
+    const reason = `PLAIN has no users; add user_NAME="PASSWORD" to a PlainLoginModule entry ${jaasLocations}`
     if (isOnly) settings.refuse(saslKeys.jaas, reason)
     else settings.warn(saslKeys.jaas, reason)
   }
@@ -123,7 +123,7 @@ export function jaasUsersOf(options: ReadonlyMap<string, string>): Map<string, s
   return new Map(users.map(([option, password]) => [option.slice('user_'.length), password]))
 }
 
-const jaasPlaces = 'here, or in the JAAS file of KAFKA_OPTS'
+const jaasLocations = 'here, or in the JAAS file of KAFKA_OPTS'
 
 export function loginModuleOf(mechanism: SaslMechanism): string {
   if (mechanism === 'OAUTHBEARER') return 'OAuthBearerLoginModule'
@@ -178,7 +178,7 @@ export function loginOf(settings: SaslSettings, mechanism: SaslMechanism): Login
   if (username && password) return { mechanism, username, password }
   const entry = `username="NAME" password="PASSWORD" to a ${loginModuleOf(mechanism)} entry`
   const who = settings.isClient ? 'the client logs in' : 'brokers log in to each other'
-  settings.refuse(saslKeys.jaas, `${who} with ${mechanism}; add ${entry} ${jaasPlaces}`)
+  settings.refuse(saslKeys.jaas, `${who} with ${mechanism}; add ${entry} ${jaasLocations}`)
   return undefined
 }
 
@@ -201,7 +201,9 @@ function tokenLogin(settings: SaslSettings, options: ReadonlyMap<string, string>
 function providerTlsOf(settings: SaslSettings, options: ReadonlyMap<string, string>): TlsConfig | undefined {
   const named = [...options].filter(([key]) => namesTls(key))
   if (named.length === 0) return undefined
-  const given = new Map(named.map(([key, text]) => [key, { key, text, source: 'file', place: 'JAAS entry' } as const]))
+  const given = new Map(
+    named.map(([key, text]) => [key, { key, text, source: 'file', location: 'JAAS entry' } as const]),
+  )
   const problems: ConfigProblem[] = []
   const { config } = resolveTls({ listenerName: '', listens: false, given }, problems)
   for (const { message } of problems) settings.refuse(saslKeys.jaas, message)

@@ -79,7 +79,7 @@ export function listenerOfStoreKey(name: string): string | undefined {
 export function withDynamicStores({ settings }: ListenerTls, texts: ReadonlyMap<string, string>): TlsConfig {
   const given = new Map(settings.given)
   for (const [key, text] of texts) {
-    if (listenerOfStoreKey(key) !== undefined) given.set(key, { key, text, source: 'override', place: 'dynamic' })
+    if (listenerOfStoreKey(key) !== undefined) given.set(key, { key, text, source: 'override', location: 'dynamic' })
   }
   const problems: ConfigProblem[] = []
   const { config } = resolveTls({ ...settings, given }, problems)

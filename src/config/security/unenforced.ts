@@ -34,7 +34,7 @@ export function checkUnenforced(
   const used = [...client.map(({ securityProtocol }) => securityProtocol), controllerSecurity?.protocol ?? 'PLAINTEXT']
   const isSecured = values.authorizerClassName !== '' || used.some((protocol) => protocol !== 'PLAINTEXT')
   const protocols = securityProtocolsByName(values)
-  for (const { key, text, place } of given.values()) {
+  for (const { key, text, location } of given.values()) {
     const [, listener, name = key] = /^listener\.name\.([^.]+)\.(?:[\w-]+\.(?=sasl\.))?(.*)$/.exec(key) ?? []
     if (isSecured && Object.hasOwn(plugIns, name) && !plugIns[name]!.test(text.trim())) {
       const more = name.startsWith('principal')
@@ -54,7 +54,7 @@ export function checkUnenforced(
       protocol === undefined
         ? `there is no listener ${listenerName}`
         : `the listener ${listenerName} has the protocol ${protocol}`
-    warnings.push(`${shortened(key)} (${place}) protects nothing: ${reason}`)
+    warnings.push(`${shortened(key)} (${location}) protects nothing: ${reason}`)
   }
 }
 

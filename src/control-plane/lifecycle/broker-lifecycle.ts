@@ -4,7 +4,7 @@ import { type Clock, LoopClock, pause, type Timer, type Timers } from '../../pla
 import type { Logger } from '../../telemetry/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import type { AskOptions } from '../controller-client.ts'
-import type { Standing } from '../coordination.ts'
+import type { BrokerState } from '../coordination.ts'
 import { CoordinationError } from '../coordination-error.ts'
 import type { TroubleReport } from './trouble-detector.ts'
 
@@ -106,7 +106,7 @@ export class BrokerLifecycle {
     return this.#brokerEpoch
   }
 
-  get standing(): Standing {
+  get brokerState(): BrokerState {
     const steppedBackFor = this.#hasReturned ? undefined : this.#stepBack?.trouble
     const { trouble } = this.#report
     return {
@@ -269,7 +269,7 @@ export class BrokerLifecycle {
     else logger.warn({ trouble }, 'broker has trouble, asking to step back')
   }
 
-  #noteStanding({ fenced, steppedBackFor }: Extract<BrokerHeartbeatResult, { ok: true }>): void {
+  #noteBrokerState({ fenced, steppedBackFor }: Extract<BrokerHeartbeatResult, { ok: true }>): void {
     const { platform, logger } = this.#options
     if (this.#hasReturned) this.#stepBack = undefined
     if (steppedBackFor !== undefined) {
@@ -307,7 +307,7 @@ export class BrokerLifecycle {
     })
     if (!result.ok) return result
     this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
-    this.#noteStanding(result)
+    this.#noteBrokerState(result)
     this.#divergedIds = result.divergedIds
     if (platform.clock.monotonic() - sentAtMs <= maxClockTripMs) onTimes?.(result.timesMs ?? [])
     return result

@@ -11,7 +11,7 @@ export interface BrokerWatchOptions {
     readonly network: Network
   }
   /** The inter-broker address of that run. Undefined if it is not registered or has no address. */
-  readonly placeOf: (nodeId: number, incarnationId: Uuid) => RpcTarget | undefined
+  readonly addressOf: (nodeId: number, incarnationId: Uuid) => RpcTarget | undefined
   /** The node opened a stream to this one. */
   readonly onConnected: (nodeId: number) => void
   /** The node's stream closed and its address refused two connections in quick succession. */
@@ -84,10 +84,10 @@ export class BrokerWatch {
   /** Checks once per address that the broker is reachable there. */
   async #reach(nodeId: number): Promise<void> {
     const watched = this.#watched.get(nodeId)!
-    const place = this.#options.placeOf(nodeId, watched.incarnationId)
-    if (place === undefined || watched.reached === addressText(place)) return
+    const voterAddress = this.#options.addressOf(nodeId, watched.incarnationId)
+    if (voterAddress === undefined || watched.reached === addressText(voterAddress)) return
     watched.reached = undefined
-    if ((await this.#visit(place)) === 'connected' && watched.isOpen) watched.reached = addressText(place)
+    if ((await this.#visit(voterAddress)) === 'connected' && watched.isOpen) watched.reached = addressText(voterAddress)
   }
 
   #schedule(nodeId: number, watched: Watched): void {
@@ -100,8 +100,11 @@ export class BrokerWatch {
   }
 
   async #lookFor(nodeId: number, watched: Watched): Promise<void> {
-    const place = this.#options.placeOf(nodeId, watched.incarnationId)
-    const found = place !== undefined && watched.reached === addressText(place) ? await this.#visit(place) : 'unknown'
+    const voterAddress = this.#options.addressOf(nodeId, watched.incarnationId)
+    const found =
+      voterAddress !== undefined && watched.reached === addressText(voterAddress)
+        ? await this.#visit(voterAddress)
+        : 'unknown'
     if (this.#watched.get(nodeId) !== watched) return // it is back, or this node stops
     const nowMs = this.#options.platform.clock.monotonic()
     const { refusedAtMs } = watched

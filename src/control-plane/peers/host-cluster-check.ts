@@ -69,15 +69,15 @@ export class HostClusterCheck {
     if (isOurs || others.length === 0 || signal.aborted) return true
     const foreign = others.filter(({ description }) => description !== undefined && description.voters.length > 0)
     // One node of another cluster may be the one with the wrong volume, unless that cluster counts on this node.
-    const witness =
+    const foreignPeer =
       2 * foreign.length > others.length + 1
         ? foreign[0]
         : foreign.find(({ description }) => description!.voters.some(({ id }) => id === own.nodeId))
-    if (witness === undefined) return false
+    if (foreignPeer === undefined) return false
     throw new CoordinationError(
       'wrong-cluster',
-      `Directory ${directory} belongs to cluster ${own.clusterId}, but the controller at ${addressText(witness.target)} ` +
-        `belongs to cluster ${witness.description!.clusterId}. Mount this node's own volume, or correct controller.quorum.bootstrap.servers. ` +
+      `Directory ${directory} belongs to cluster ${own.clusterId}, but the controller at ${addressText(foreignPeer.target)} ` +
+        `belongs to cluster ${foreignPeer.description!.clusterId}. Mount this node's own volume, or correct controller.quorum.bootstrap.servers. ` +
         'If this node was rescued and the other controllers have formed a new cluster, stop them and give them empty directories',
     )
   }

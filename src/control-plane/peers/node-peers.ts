@@ -11,7 +11,7 @@ import {
   type RpcTarget,
 } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
-import { type Caller, type Formation, formQuorum, obstacleOf, type Place } from '../raft/formation.ts'
+import { type Caller, type Formation, formQuorum, obstacleOf, type VoterAddress } from '../raft/formation.ts'
 import type { MetadataDirectory, UnusedDirectory, UsedDirectory } from '../raft/metadata-directory.ts'
 import { AcceptedStreams } from './accepted-streams.ts'
 import { BrokerWatch, type BrokerWatchOptions } from './broker-watch.ts'
@@ -115,7 +115,7 @@ export class NodePeers {
     }
     this.#watch = new BrokerWatch({
       platform,
-      placeOf: (nodeId, incarnation) => this.#brokers?.placeOf(nodeId, incarnation),
+      addressOf: (nodeId, incarnation) => this.#brokers?.addressOf(nodeId, incarnation),
       onConnected: (nodeId) => this.#brokers?.onConnected(nodeId),
       onCrashed: (nodeId) => this.#brokers?.onCrashed(nodeId),
     })
@@ -231,7 +231,7 @@ export class NodePeers {
       directoryId: this.#directoryId,
       incarnationId: this.#incarnationId,
       isController: this.#config.roles.controller,
-      places: this.#places,
+      voterAddresses: this.#voterAddresses,
       own: {
         describe: () => this.#description(),
         listensAt: (target) => isOwnListener(this.#config, target),
@@ -302,7 +302,7 @@ export class NodePeers {
 
   /** See `HostClusterCheck.start`. */
   checkHostCluster(onFound: (error: Error) => void): Promise<void> {
-    const others = this.#places.filter(({ target }) => !isOwnListener(this.#config, target))
+    const others = this.#voterAddresses.filter(({ target }) => !isOwnListener(this.#config, target))
     return new HostClusterCheck({
       ...this.services,
       timers: this.#platform.timers,
@@ -326,7 +326,7 @@ export class NodePeers {
     await this.#listener?.close()
   }
 
-  get #places(): readonly Place[] {
+  get #voterAddresses(): readonly VoterAddress[] {
     if (this.#targets.size > 0) return [...this.#targets].map(([id, target]) => ({ id, target }))
     return this.#config.quorumBootstrapServers.map((target) => ({ id: undefined, target }))
   }

@@ -53,8 +53,8 @@ export async function openPeerServices(options: PeerServicesOptions): Promise<Op
   }
   try {
     // Without a trust store, a certificate from any public CA would get in.
-    const place = { directory, canAdmitCertificates: tls?.trustStore !== undefined }
-    requirement = login && (await LoginRequirement.open({ ...place, platform, logger, cluster }))
+    const site = { directory, canAdmitCertificates: tls?.trustStore !== undefined }
+    requirement = login && (await LoginRequirement.open({ ...site, platform, logger, cluster }))
     const guard = await openControllerGuard({
       peers: config.controllerPeers,
       login,

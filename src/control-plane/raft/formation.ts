@@ -30,7 +30,7 @@ import { GrowingTimeout } from '../peers/growing-timeout.ts'
 import { otherClusterAdvice } from '../peers/identity.ts'
 
 /** A controller address from the settings. */
-export interface Place {
+export interface VoterAddress {
   readonly target: RpcTarget
   /** The node id given in `controller.quorum.voters`. Undefined accepts any node. */
   readonly id: number | undefined
@@ -57,10 +57,10 @@ export interface FormationOptions {
   /** If false, the node waits for others to form the cluster. */
   readonly isController: boolean
   /**
-   * All voters, a controller's own place too, as `controller.quorum.voters` names them; or those of
+   * All voters, a controller's own address too, as `controller.quorum.voters` names them; or those of
    * `controller.quorum.bootstrap.servers`, of which each is without an id.
    */
-  readonly places: readonly Place[]
+  readonly voterAddresses: readonly VoterAddress[]
   /** The id for a new cluster. With `isClusterIdGiven`, the node refuses to join any other. */
   readonly newClusterId: string
   readonly isClusterIdGiven: boolean
@@ -70,7 +70,7 @@ export interface FormationOptions {
   readonly mayBeCalled: boolean
   /** Set if the node has data of a cluster, which it may only join: the explanation for the operator. */
   readonly lossOfLog?: string | undefined
-  /** Tells this node's own place without a call to it. */
+  /** Tells this node's own address without a call to it. */
   readonly own?: {
     describe(): NodeDescription
     /** True if `target` is certainly this node's listener. */
@@ -104,18 +104,18 @@ const roundsForCalls = 10
  * cluster, or if another process has this node's id or address.
  */
 export async function formQuorum(options: FormationOptions): Promise<Formation> {
-  const { places, nodeId, timers, logger, signal } = options
+  const { voterAddresses, nodeId, timers, logger, signal } = options
   const timeout = new GrowingTimeout()
-  let ownPlace: Place | undefined
+  let ownAddress: VoterAddress | undefined
   for (let round = 1; ; round++) {
-    const found = await unlessAborted(askAll(options, timeout, ownPlace), signal).catch((error: unknown) => {
+    const found = await unlessAborted(askAll(options, timeout, ownAddress), signal).catch((error: unknown) => {
       throwIfStopped(signal)
       throw error
     })
     throwIfStopped(signal)
-    const assumed = ownPlace
-    ownPlace = inferOwnPlace(found, assumed, options)
-    if (assumed !== undefined && ownPlace !== assumed) continue
+    const assumed = ownAddress
+    ownAddress = inferOwnAddress(found, assumed, options)
+    if (assumed !== undefined && ownAddress !== assumed) continue
     const contradiction = contradictionOf(found, options)
     if (contradiction !== undefined) {
       logger.error({ reason: contradiction }, 'cluster not formed')
@@ -142,12 +142,16 @@ export async function formQuorum(options: FormationOptions): Promise<Formation> 
       if (missing.length === 0 && mayDecide(found, round, options)) return decide(found, options)
     } else if (found.every((each) => isOwn(each, options))) throw new CoordinationError('wrong-cluster', obstacle)
     if (round % roundsPerReport === roundsBeforeReport) {
-      const waitsFor = missing.map(({ place, fault, description }) => {
-        return `${nameOf(place)} (${fault ?? `node ${description?.nodeId}, an observer that does not know the voters yet`})`
+      const waitsFor = missing.map(({ voterAddress, fault, description }) => {
+        return `${nameOf(voterAddress)} (${fault ?? `node ${description?.nodeId}, an observer that does not know the voters yet`})`
       })
       if (obstacle !== undefined) logger.error({ waitsFor, reason: obstacle }, 'waiting for a node with the metadata')
       else if (missing.length > 0) logger.info({ waitsFor }, 'waiting for all voters to form a new cluster')
-      else logger.info({ places: places.map(nameOf) }, 'waiting for another controller to form the new cluster')
+      else
+        logger.info(
+          { voterAddresses: voterAddresses.map(nameOf) },
+          'waiting for another controller to form the new cluster',
+        )
     }
     await pauseUnlessAborted(timers, roundMs, signal)
   }
@@ -172,28 +176,29 @@ export function obstacleOf({
 
 /** Result of querying one address. */
 interface Found {
-  readonly place: Place
+  readonly voterAddress: VoterAddress
   /** Undefined if no node or the wrong node answered. `fault` then explains it. */
   readonly description: NodeDescription | undefined
   readonly fault: string | undefined
 }
 
 async function askAll(
-  { places, nodeId, network, messages, own, lossOfLog, newClusterId }: FormationOptions,
+  { voterAddresses, nodeId, network, messages, own, lossOfLog, newClusterId }: FormationOptions,
   timeout: GrowingTimeout,
-  ownPlace: Place | undefined,
+  ownAddress: VoterAddress | undefined,
 ): Promise<readonly Found[]> {
   const clusterId = lossOfLog === undefined ? '' : newClusterId
   return await Promise.all(
-    places.map(async (place): Promise<Found> => {
-      const { id, target } = place
-      const isOwnPlace = place === ownPlace || ((id === undefined || id === nodeId) && own?.listensAt(target))
-      if (isOwnPlace) return { place, description: own!.describe(), fault: undefined }
+    voterAddresses.map(async (voterAddress): Promise<Found> => {
+      const { id, target } = voterAddress
+      const isOwnAddress =
+        voterAddress === ownAddress || ((id === undefined || id === nodeId) && own?.listensAt(target))
+      if (isOwnAddress) return { voterAddress, description: own!.describe(), fault: undefined }
       const { description, fault } = await describeNode({ network, messages }, target, nodeId, timeout, clusterId)
       if (description === undefined || id === undefined || description.nodeId === id || id === nodeId) {
-        return { place, description, fault }
+        return { voterAddress, description, fault }
       }
-      return { place, description: undefined, fault: `node ${description.nodeId} responds there` }
+      return { voterAddress, description: undefined, fault: `node ${description.nodeId} responds there` }
     }),
   )
 }
@@ -202,59 +207,62 @@ async function askAll(
  * Behind NAT a node may not reach its own address, and its own name may not resolve. If the node has found itself nowhere,
  * its place is the silent one that it advertises. Failing that, it is the only silent one, once a peer has reached the node.
  */
-function inferOwnPlace(
+function inferOwnAddress(
   found: readonly Found[],
-  assumed: Place | undefined,
+  assumed: VoterAddress | undefined,
   options: FormationOptions,
-): Place | undefined {
+): VoterAddress | undefined {
   const { own } = options
-  const answers = found.filter(({ place }) => place !== assumed)
+  const answers = found.filter(({ voterAddress }) => voterAddress !== assumed)
   if (own === undefined) return undefined
-  // With controller.quorum.voters, the id tells the place.
+  // With controller.quorum.voters, the id tells the address.
   const known = answers.find((each) => isOwn(each, options))
-  if (known !== undefined) return assumed === undefined && known.description === undefined ? known.place : undefined
+  if (known !== undefined)
+    return assumed === undefined && known.description === undefined ? known.voterAddress : undefined
   if (assumed !== undefined) return assumed
-  const silent = answers.filter(({ place, description }) => place.id === undefined && description === undefined)
-  const advertised = silent.find(({ place }) => own.advertises(place.target))
-  const ownList = listOf(options.places.map(nameOf))
+  const silent = answers.filter(
+    ({ voterAddress, description }) => voterAddress.id === undefined && description === undefined,
+  )
+  const advertised = silent.find(({ voterAddress }) => own.advertises(voterAddress.target))
+  const ownList = listOf(options.voterAddresses.map(nameOf))
   const isReached = answers.some(
     ({ description }) =>
       description && listOf(description.bootstrapServers) === ownList && own.wasAskedBy(description.nodeId),
   )
-  return (advertised ?? (silent.length === 1 && isReached ? silent[0] : undefined))?.place
+  return (advertised ?? (silent.length === 1 && isReached ? silent[0] : undefined))?.voterAddress
 }
 
-function isOwn({ place, description }: Found, { nodeId, incarnationId }: FormationOptions): boolean {
-  return place.id === nodeId || description?.incarnationId === incarnationId
+function isOwn({ voterAddress, description }: Found, { nodeId, incarnationId }: FormationOptions): boolean {
+  return voterAddress.id === nodeId || description?.incarnationId === incarnationId
 }
 
 /** True if this node chooses the initial voters. All controllers must be known to be empty. */
 function mayDecide(found: readonly Found[], round: number, options: FormationOptions): boolean {
-  const { places, nodeId, isController } = options
+  const { voterAddresses, nodeId, isController } = options
   if (!isController || !found.some((each) => isOwn(each, options))) return false
-  const ids = found.map(({ place, description }) => place.id ?? description?.nodeId ?? nodeId)
+  const ids = found.map(({ voterAddress, description }) => voterAddress.id ?? description?.nodeId ?? nodeId)
   if (nodeId !== Math.min(...ids)) return false
   if (options.mayBeCalled && round <= roundsForCalls) return false
-  if (places.some(({ id }) => id !== undefined)) return true
-  const own = listOf(places.map(nameOf))
+  if (voterAddresses.some(({ id }) => id !== undefined)) return true
+  const own = listOf(voterAddresses.map(nameOf))
   return found.every(({ description }) => listOf(description?.bootstrapServers ?? []) === own)
 }
 
 /** A human-readable reason why these nodes cannot be one cluster, if there is one. */
 function contradictionOf(found: readonly Found[], options: FormationOptions): string | undefined {
-  const { places, nodeId, incarnationId, newClusterId, isClusterIdGiven } = options
+  const { voterAddresses, nodeId, incarnationId, newClusterId, isClusterIdGiven } = options
   const clusters = new Map<string, number>(isClusterIdGiven ? [[newClusterId, nodeId]] : [])
   const incarnations = new Map([[nodeId, incarnationId as string]])
-  const ours = places.every(({ id }) => id === undefined) ? undefined : listOf(places.map(nameOf))
-  for (const { place, description } of found) {
+  const ours = voterAddresses.every(({ id }) => id === undefined) ? undefined : listOf(voterAddresses.map(nameOf))
+  for (const { voterAddress, description } of found) {
     if (description === undefined) continue
-    if (place.id === nodeId && description.nodeId !== nodeId) {
-      return `Node ${description.nodeId} responds at ${addressText(place.target)}, where controller.quorum.voters has node ${nodeId}`
+    if (voterAddress.id === nodeId && description.nodeId !== nodeId) {
+      return `Node ${description.nodeId} responds at ${addressText(voterAddress.target)}, where controller.quorum.voters has node ${nodeId}`
     }
     const known = incarnations.get(description.nodeId)
     if (known !== undefined && known !== description.incarnationId) {
-      const where = place.id === undefined ? '' : `, where controller.quorum.voters has node ${place.id}`
-      return `Two nodes have node.id ${description.nodeId}: another process responds at ${addressText(place.target)}${where}`
+      const where = voterAddress.id === undefined ? '' : `, where controller.quorum.voters has node ${voterAddress.id}`
+      return `Two nodes have node.id ${description.nodeId}: another process responds at ${addressText(voterAddress.target)}${where}`
     }
     incarnations.set(description.nodeId, description.incarnationId)
     const theirs = listOf(description.configuredVoters.map(({ id, endpoint }) => `${id}@${endpoint}`))
@@ -278,10 +286,10 @@ function decide(found: readonly Found[], options: FormationOptions): Formation {
   const { nodeId, directoryId, newClusterId, logger } = options
   const voters = new Map<number, Voter>()
   for (const each of found) {
-    const { place, description } = each
+    const { voterAddress, description } = each
     const id = isOwn(each, options) ? nodeId : description!.nodeId
     const disk = id === nodeId ? directoryId : (description!.directoryId as Uuid)
-    if (!voters.has(id)) voters.set(id, voterOf(id, disk, addressText(place.target)))
+    if (!voters.has(id)) voters.set(id, voterOf(id, disk, addressText(voterAddress.target)))
   }
   const members = [...voters.values()].sort((a, b) => a.id - b.id)
   logger.info({ clusterId: newClusterId, voters: members.map(({ id }) => id) }, 'new cluster formed')
@@ -325,7 +333,7 @@ function voterOf(id: number, directoryId: Uuid, endpoint: string): Voter {
   return { id: id as NodeId, directoryId, ...(endpoint === '' ? {} : { endpoint }) }
 }
 
-function nameOf({ id, target }: Place): string {
+function nameOf({ id, target }: VoterAddress): string {
   return id === undefined ? addressText(target) : `${id}@${addressText(target)}`
 }
 

@@ -24,7 +24,7 @@ import {
   type MetadataRecord,
   noLeader,
   type PartitionImage,
-  standingOf,
+  replicaStateOf,
 } from '../../metadata/index.ts'
 import type { ControllerSettings, Decision } from '../decision.ts'
 import { isActive } from '../elections/partition-change.ts'
@@ -218,6 +218,6 @@ function isNeeded(image: MetadataImage, brokerId: BrokerId): boolean {
   const others = othersOf(image, brokerId)
   if (others.length === 0 || others.some((other) => !isActive(image, other.brokerId))) return true
   return [...image.topics.onBroker(brokerId)].some(({ partitions }) =>
-    partitions.some((partition) => partition.leader === noLeader && standingOf(partition, brokerId) !== 'none'),
+    partitions.some((partition) => partition.leader === noLeader && replicaStateOf(partition, brokerId) !== 'none'),
   )
 }

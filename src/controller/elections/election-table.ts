@@ -4,7 +4,7 @@
  *
  * The columns:
  *
- *   member    The best replica that the metadata trusts to have every acknowledged record (see `Standing`).
+ *   member    The best replica that the metadata trusts to have every acknowledged record (see `ReplicaState`).
  *             A replica that fell behind while the others took writes is not a member, however sound its log is.
  *               ahead      it can lead, and has reported committed records that the present leader lacks
  *               in-sync    it can lead, and is in the ISR

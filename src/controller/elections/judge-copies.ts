@@ -14,7 +14,13 @@
  * No comparison is made before every running broker has reported. A broker that is down makes the reports 'partial'.
  */
 import { assert, type BrokerId, type LeaderEpoch } from '../../base/index.ts'
-import { isTrusted, type Membership, type PartitionImage, type ReportedLog, standingOf } from '../../metadata/index.ts'
+import {
+  isTrusted,
+  type Membership,
+  type PartitionImage,
+  type ReportedLog,
+  replicaStateOf,
+} from '../../metadata/index.ts'
 import { type ElectionFacts, type Outcome, outcomeOf } from './election-table.ts'
 import { type Candidate, longestLog, mayHoldMore, soundPartOf } from './longest-log.ts'
 
@@ -64,7 +70,7 @@ export function judgeCopies(copies: Copies): Judgement {
 function bestMemberOf(copies: Copies): { readonly member: ElectionFacts['member']; readonly memberId?: BrokerId } {
   const { partition, replicas, members, ahead, mayLead } = copies
   if (ahead !== undefined && isTrusted(members, ahead) && mayLead(ahead)) return { member: 'ahead', memberId: ahead }
-  const isInSync = (id: BrokerId) => standingOf(members, id) === 'in-sync' && mayLead(id)
+  const isInSync = (id: BrokerId) => replicaStateOf(members, id) === 'in-sync' && mayLead(id)
   const inSync = isInSync(partition.leader) ? partition.leader : replicas.find(isInSync)
   if (inSync !== undefined) return { member: 'in-sync', memberId: inSync }
   const eligible = members.elr.find(mayLead)

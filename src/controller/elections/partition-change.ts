@@ -33,8 +33,8 @@ import {
   noLeader,
   type PartitionImage,
   type RescueNote,
+  replicaStateOf,
   rescueNoteOf,
-  standingOf,
   type TopicImage,
 } from '../../metadata/index.ts'
 import type { ControllerSettings } from '../decision.ts'
@@ -209,7 +209,9 @@ export class PartitionRules {
   /** True if one of the ISR members `inSync` can lead now. Only then may other replicas be dropped. */
   hasLiveCopy(partition: PartitionImage, inSync: readonly BrokerId[]): boolean {
     const members = { ...partition, isr: inSync }
-    return inSync.some((brokerId) => standingOf(members, brokerId) === 'in-sync' && this.mayLead(partition, brokerId))
+    return inSync.some(
+      (brokerId) => replicaStateOf(members, brokerId) === 'in-sync' && this.mayLead(partition, brokerId),
+    )
   }
 
   /** min.insync.replicas from the metadata, or 1, capped at the replica count. Below it the high watermark stops. */
@@ -271,7 +273,11 @@ export class PartitionRules {
         ? { isr, elr, leader: former, leaderRecoveryState }
         : { isr, elr, leader: noLeader, leaderRecoveryState: recovery }
     const first = replicas[0]!
-    if (target.election === 'preferred' && standingOf(members, first) === 'in-sync' && this.mayLead(partition, first)) {
+    if (
+      target.election === 'preferred' &&
+      replicaStateOf(members, first) === 'in-sync' &&
+      this.mayLead(partition, first)
+    ) {
       return { isr, elr, leader: first, isUnclean: false }
     }
     const judgement = judgeCopies(this.#copies(topic, partition, replicas, members, target))

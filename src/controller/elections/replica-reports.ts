@@ -5,8 +5,8 @@ import {
   noLeader,
   type PartitionImage,
   readsEpochJumps,
+  replicaStateOf,
   skippedEpochs,
-  standingOf,
   type TopicImage,
 } from '../../metadata/index.ts'
 import { registeredRun } from '../brokers/brokers.ts'
@@ -99,7 +99,7 @@ function withoutDamaged(rules: PartitionRules, topic: TopicImage, partition: Par
 }
 
 function withoutOffline(others: PartitionRules, topic: TopicImage, partition: PartitionImage, brokerId: BrokerId) {
-  if (partition.leader === noLeader || standingOf(partition, brokerId) !== 'in-sync') return undefined
+  if (partition.leader === noLeader || replicaStateOf(partition, brokerId) !== 'in-sync') return undefined
   const isr = partition.isr.filter((member) => member !== brokerId)
   const change = others.change(topic, partition, { isr, election: 'online' })
   return change?.leader === noLeader ? undefined : change

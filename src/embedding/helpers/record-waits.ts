@@ -50,10 +50,10 @@ export async function waitForRecords(
   const describe = () => {
     const { partition, where } = options
     const wanted = counted(count, where === undefined ? 'record' : 'matching record')
-    const place = partition === undefined ? '' : ` in partition ${partition}`
+    const location = partition === undefined ? '' : ` in partition ${partition}`
     const matched = where === undefined || !reader.exists ? '' : `${selected.length} matched; `
     const found = `${matched}${reader.summary()}${newestRecords(reader.records)}`
-    return `Topic ${topic} did not have ${wanted}${place} within ${timeoutMs} ms: ${found}`
+    return `Topic ${topic} did not have ${wanted}${location} within ${timeoutMs} ms: ${found}`
   }
   return await observation.until(timeoutMs, check, describe).finally(() => reader.close())
 }

@@ -36,7 +36,7 @@ const maxFruitlessUrgency = 0.3
 /**
  * Cleans the logs of a node whose `cleanup.policy` has `compact`, one at a time, the dirtiest first.
  *
- * A log with damage that can't be mended is left alone until the next start, so that it doesn't keep others from being
+ * A log with damage that can't be patched is left alone until the next start, so that it doesn't keep others from being
  * cleaned; one whose disk did not answer, or had no room, is tried again.
  */
 export class LogCleaner {
@@ -190,10 +190,10 @@ export class LogCleaner {
       return await log.whileCleaning(work)
     } catch (error) {
       const { topic, partition } = log
-      const isBeingMended = error instanceof Error && error.cause instanceof DamagedSegmentError
+      const isBeingPatched = error instanceof Error && error.cause instanceof DamagedSegmentError
       const mayFitUnmerged = error instanceof OversizedSegmentError && !this.#oversized.has(log)
       if (mayFitUnmerged) this.#oversized.add(log)
-      if (error instanceof FileError || isBeingMended || mayFitUnmerged || !log.isOnline) {
+      if (error instanceof FileError || isBeingPatched || mayFitUnmerged || !log.isOnline) {
         this.#logger.warn({ topic, partition, error: messageOf(error) }, 'log cannot be compacted now')
         return undefined
       }

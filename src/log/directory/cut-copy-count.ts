@@ -9,7 +9,7 @@ import type { PartitionLog } from '../types.ts'
 import { readPartitionMetadata } from './checkpoint-files.ts'
 
 interface LiveLogs {
-  logOf(place: TopicPartition): PartitionLog | undefined
+  logOf(topicPartition: TopicPartition): PartitionLog | undefined
   /** True while a repair copies the replica again. It then removes its cut, or keeps it under another cause. */
   isBeingRepaired(name: string): boolean
 }

@@ -1,18 +1,18 @@
 /**
- * The response to damaged records. Steps 2 to 4 follow only if the mend fails, or has no source:
+ * The response to damaged records. Steps 2 to 4 follow only if the patch fails, or has no source:
  *
- *   1. mend         The range is copied from another replica or from the store, and written in place. No record is
+ *   1. patch         The range is copied from another replica or from the store, and written in place. No record is
  *                   removed, and the replica keeps its role. Reads of the range get a retriable error meanwhile.
  *   2. wait         The replica stays open while its partition can't spare it. Only reads of the range fail, and each
  *                   such read begins at 1 again. The only replica of a partition stays in this step.
  *   3. quarantine   The replica goes offline, and leaves the ISR.
- *   4. repair       A mend is tried again. Otherwise the log is cut before the damage, once it is outside ISR and ELR,
+ *   4. repair       A patch is tried again. Otherwise the log is cut before the damage, once it is outside ISR and ELR,
  *                   and copied from the leader.
  *
  * A replica that a load or a half-done truncation finds damaged is offline at once, and waits for 4.
  *
  * A move between directories copies bytes without checking them, so it neither finds damage nor stops for it:
- * - In 1 and 2 it goes on. After a mend it compares its copy again. If it ends first, the damage moves with the log.
+ * - In 1 and 2 it goes on. After a patch it compares its copy again. If it ends first, the damage moves with the log.
  * - In 3 it is cancelled and its copy removed. The replica is repaired where it is, and the move must be requested again.
  * - After damage that a load has found, the copy stays. The move resumes after the repair, unless that leaves no log.
  */
@@ -30,8 +30,8 @@ import type { LogMoves } from './moving/log-moves.ts'
 import type { ReplicaIntegrity } from './replica-integrity.ts'
 import type { OpenReplica } from './replicas.ts'
 
-/** Every read of a damaged range reports it, so a mend that has failed waits this long for the next try. */
-const mendPauseMs = 1000
+/** Every read of a damaged range reports it, so a patch that has failed waits this long for the next try. */
+const patchPauseMs = 1000
 
 interface DamageOptions {
   readonly environment: LogEnvironment
@@ -51,7 +51,7 @@ export class DamageResponse {
     this.#options = options
   }
 
-  /** A read or the scrubber has found damage. Returns true if the log is being mended. */
+  /** A read or the scrubber has found damage. Returns true if the log is being patched. */
   onDamage(directory: LogDirectory, log: TopicPartition, error: DamagedSegmentError): boolean {
     const { environment, integrity, listener } = this.#options
     const name = partitionName(log.topic, log.partition)
@@ -61,20 +61,20 @@ export class DamageResponse {
       replica.damage = error
       integrity.countDamaged()
     }
-    if (replica.mend?.state === 'running') return true
-    const { mend } = replica
-    // Damage that returns after a mend comes from a disk that doesn't keep what is written.
+    if (replica.patch?.state === 'running') return true
+    const { patch } = replica
+    // Damage that returns after a patch comes from a disk that doesn't keep what is written.
     const isInVain =
-      mend?.state === 'done'
-        ? mend.damage === error.message
-        : (mend?.retryMs ?? 0) > environment.platform.clock.monotonic()
+      patch?.state === 'done'
+        ? patch.damage === error.message
+        : (patch?.retryMs ?? 0) > environment.platform.clock.monotonic()
     const sources = isInVain || !replica.log.isOnline ? [] : (listener()?.sourcesOf?.(log.topic, log.partition) ?? [])
     if (sources.length === 0) this.#quarantine(directory, name, replica.log, error)
-    else void this.#mend(directory, name, replica, error, sources)
+    else void this.#patch(directory, name, replica, error, sources)
     return sources.length > 0
   }
 
-  async #mend(
+  async #patch(
     directory: LogDirectory,
     name: string,
     replica: OpenReplica,
@@ -82,16 +82,16 @@ export class DamageResponse {
     sources: readonly BatchSource[],
   ): Promise<void> {
     const { environment, integrity } = this.#options
-    replica.mend = { state: 'running' }
+    replica.patch = { state: 'running' }
     const outcome = await this.#patchOpen(name, replica.log, error, sources).catch((cause: unknown) => {
-      if (replica.log.isOnline) environment.logger.warn({ partition: name, error: messageOf(cause) }, 'mend failed')
+      if (replica.log.isOnline) environment.logger.warn({ partition: name, error: messageOf(cause) }, 'patch failed')
       return 'failed' as const
     })
     if (outcome === 'failed') {
-      replica.mend = { state: 'failed', retryMs: environment.platform.clock.monotonic() + mendPauseMs }
+      replica.patch = { state: 'failed', retryMs: environment.platform.clock.monotonic() + patchPauseMs }
       return this.#quarantine(directory, name, replica.log, error)
     }
-    replica.mend = outcome === 'mended' ? { state: 'done', damage: error.message } : undefined
+    replica.patch = outcome === 'patched' ? { state: 'done', damage: error.message } : undefined
     replica.damage = undefined
     // The scrubber stops at the first damage in a segment, and there may be more.
     replica.scrubbedMs = 0
@@ -111,8 +111,8 @@ export class DamageResponse {
       if (store.rewrites !== rewrites || !store.segments.includes(segment)) return 'changed'
       if (patch === undefined) return 'failed'
       await store.overwrite(segment, patch.bytes, patch.position)
-      this.#noteMended(name, error.path, patch)
-      return 'mended'
+      this.#notePatched(name, error.path, patch)
+      return 'patched'
     })
   }
 
@@ -139,14 +139,14 @@ export class DamageResponse {
     if (directory === undefined) return
     const sources = listener()?.sourcesOf?.(topic, partition) ?? []
     await directory.guard(async () => {
-      if (sources.length === 0 || !(await this.#mendFaulty(directory, name, sources)))
+      if (sources.length === 0 || !(await this.#patchFaulty(directory, name, sources)))
         await directory.repair(name, isEligible())
     })
     integrity.countDamaged()
   }
 
   /** Returns true if the replica loads now, or has its next damage further on. */
-  async #mendFaulty(directory: LogDirectory, name: string, sources: readonly BatchSource[]): Promise<boolean> {
+  async #patchFaulty(directory: LogDirectory, name: string, sources: readonly BatchSource[]): Promise<boolean> {
     const { environment } = this.#options
     const { error, offsets } = directory.replicas.fault(name)!
     const start = soundEndOf(error)
@@ -159,14 +159,14 @@ export class DamageResponse {
       .write([patch.bytes], patch.position)
       .then(() => file.sync())
       .finally(() => file.close())
-    this.#noteMended(name, path, patch)
+    this.#notePatched(name, path, patch)
     directory.marks.checkFrom(name, start.segment)
     await directory.reload(name)
     const next = directory.replicas.fault(name)
     return next === undefined || (soundEndOf(next.error)?.endOffset ?? -1) > start.endOffset
   }
 
-  #noteMended(partition: string, file: string, { position, bytes }: Patch): void {
+  #notePatched(partition: string, file: string, { position, bytes }: Patch): void {
     const { probe, logger } = this.#options.environment
     probe.repairs.value++
     logger.warn({ partition, file, position, bytes: bytes.length }, 'damaged batches replaced with a sound copy')

@@ -238,8 +238,8 @@ export class Loader {
 
   #open(name: string, topicId: Uuid, loaded: LoadedLog, config: TopicConfig, cleanedOffset: Offset): OpenReplica {
     const { environment, directory: host, replicas } = this.#options
-    const place = { ...parsePartitionName(name)!, host, journal: host.journal, directory: join(host.path, name) }
-    const log = new LocalLog({ ...place, environment, topicId, config, loaded, cleanedOffset })
+    const site = { ...parsePartitionName(name)!, host, journal: host.journal, directory: join(host.path, name) }
+    const log = new LocalLog({ ...site, environment, topicId, config, loaded, cleanedOffset })
     if (host.marks.get(name).topicId !== topicId) host.marks.forgetTopicId(name)
     return replicas.open(name, log)
   }

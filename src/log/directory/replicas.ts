@@ -47,8 +47,8 @@ export interface OpenReplica {
   wantedConfig: TopicConfig | undefined
   /** The first damage that a read or the scrubber found. */
   damage: DamagedSegmentError | undefined
-  /** The last try to mend damage. `retryMs` is monotonic, and `damage` is the message of the error. */
-  mend:
+  /** The last try to patch damage. `retryMs` is monotonic, and `damage` is the message of the error. */
+  patch:
     | { readonly state: 'running' }
     | { readonly state: 'failed'; readonly retryMs: number }
     | { readonly state: 'done'; readonly damage: string }
@@ -142,7 +142,7 @@ export class Replicas {
       isConfigured: false,
       wantedConfig: undefined,
       damage: undefined,
-      mend: undefined,
+      patch: undefined,
       scrubbedMs: undefined,
     }
     return this.#become(name, loadable, { state: 'open', log, topicId: log.topicId, ...unset })

@@ -94,15 +94,15 @@ async function openWholeLogs(files: Files, path: string): Promise<ReadableLog[]>
   // After a crash, the newest records are only in the journal.
   const journal = await readJournal(files, directory)
   for (const { name, kind } of (await files.list(directory)) ?? []) {
-    const place = kind === 'directory' && isWanted(name) ? parsePartitionName(name) : undefined
-    if (place === undefined) continue
+    const topicPartition = kind === 'directory' && isWanted(name) ? parsePartitionName(name) : undefined
+    if (topicPartition === undefined) continue
     const topicId = (await unlessDamaged(readPartitionMetadata(files, join(directory, name)))) ?? null
     const { logStartOffset, highWatermark, recoveryPoint } = knownOffsetsOf(checkpointed, name, topicId ?? undefined)
     const offsets = { logStartOffset, highWatermark, recoveryPoint }
     const ranges = journal.partitions.find((each) => each.name === name && each.topicId === topicId)?.ranges ?? []
     const known = {
       kind: 'log' as const,
-      ...place,
+      ...topicPartition,
       path: join(directory, name),
       topicId,
       timeMs: -1,

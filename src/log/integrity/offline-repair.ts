@@ -82,7 +82,7 @@ export type PartitionRepair = { readonly partition: string; readonly cause: stri
   | ({ readonly action: 'correct' } & WrongEpoch)
   /** `partition.metadata` is written anew. No record goes. */
   | { readonly action: 'identify'; readonly topicId: Uuid }
-  /** The segment stays, because the running node mends it from tiered storage. */
+  /** The segment stays, because the running node patches it from tiered storage. */
   | { readonly action: 'leave' }
   /** Records are lost, but the log opens without them. A cut would only lose more. */
   | { readonly action: 'accept' }
@@ -110,7 +110,7 @@ export async function planRepair(
   }
 }
 
-/** Plans again, since a replay of the journal may mend a segment, and repairs. Throws `DirectoryLockedError`. */
+/** Plans again, since a replay of the journal may patch a segment, and repairs. Throws `DirectoryLockedError`. */
 export async function executeRepair(
   { platform, logger }: { readonly platform: Platform; readonly logger: Logger },
   directory: string,

@@ -85,10 +85,10 @@ export class Scrubber {
       .sort((a, b) => a.lastMs - b.lastMs)
     for (const { directory, name, replica, log } of due) {
       const scrubbedMs = clock.now()
-      const { mend } = replica
+      const { patch } = replica
       for (const { baseOffset } of [...log.segments]) await this.#scrub(log, baseOffset)
-      // A log that was mended meanwhile stays due, because the rest of that segment was not checked.
-      const isChecked = replica.mend === mend || replica.mend?.state === 'failed'
+      // A log that was patched meanwhile stays due, because the rest of that segment was not checked.
+      const isChecked = replica.patch === patch || replica.patch?.state === 'failed'
       if (isChecked && log.isOnline && directory.replicas.log(name) === log)
         integrity.noteScrubbed(directory, name, replica, scrubbedMs)
     }

@@ -59,7 +59,7 @@ export function gapCauseOf(wasCompacted: boolean, copiesGaps: boolean): GapCause
   return wasCompacted ? 'compaction' : copiesGaps ? 'source' : 'none'
 }
 
-/** The facts about one place in a log. A fact that is left out counts as false, or as `none`. */
+/** The facts about one position in a log. A fact that is left out counts as false, or as `none`. */
 export interface Evidence {
   readonly finding: (typeof findings)[number]
   /** The first bad or missing offset is below the recovery point. Always true in a running log. */

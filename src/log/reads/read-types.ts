@@ -14,7 +14,7 @@ export interface ReadOptions {
   /** An offset below the local start is out of range. Otherwise the read waits for its download. */
   readonly isLocalOnly?: boolean
   /**
-   * Another replica can mend damage. Then two faults that no CRC shows count as damage too: a leader epoch that contradicts the
+   * Another replica can patch damage. Then two faults that no CRC shows count as damage too: a leader epoch that contradicts the
    * log's, and a segment that has lost its last batches. In a cluster the second is checked unless this is false.
    */
   readonly hasCopies?: boolean

@@ -160,7 +160,7 @@ async function largestOfPart(log: SearchedLog, segment: Segment): Promise<TimeIn
   return largest
 }
 
-interface BatchPlace {
+interface BatchLocation {
   readonly position: number
   readonly sizeBytes: number
 }
@@ -169,8 +169,8 @@ async function nextBatch(
   segment: Segment,
   position: number,
   isWanted: (view: BatchView) => boolean,
-): Promise<BatchPlace | undefined> {
-  let found: BatchPlace | undefined
+): Promise<BatchLocation | undefined> {
+  let found: BatchLocation | undefined
   await segment.scan(
     position,
     (view, at) => {
@@ -186,11 +186,11 @@ async function nextBatch(
 async function findRecord(
   log: SearchedLog,
   segment: Segment,
-  place: BatchPlace,
+  location: BatchLocation,
   timestamp: number,
 ): Promise<TimestampAndOffset | undefined> {
-  const bytes = Buffer.allocUnsafeSlow(place.sizeBytes)
-  await segment.log.read(bytes, place.position)
+  const bytes = Buffer.allocUnsafeSlow(location.sizeBytes)
+  await segment.log.read(bytes, location.position)
   return await findInBatch(bytes, timestamp, log.logStartOffset, log)
 }
 

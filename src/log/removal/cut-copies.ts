@@ -37,8 +37,8 @@ export function parseCutPath(path: string): (CutCopy & { readonly logDirectory: 
     return cause === 'journal' ? { ...known, kind: 'journal', topic: '__journal', partition: 0 } : undefined
   if (basename(path) === metadataLogFolder)
     return { ...known, kind: 'metadata-log', topic: metadataTopic, partition: 0 }
-  const place = parsePartitionName(basename(path))
-  return place && { ...known, ...place, kind: 'records' }
+  const topicPartition = parsePartitionName(basename(path))
+  return topicPartition && { ...known, ...topicPartition, kind: 'records' }
 }
 
 /** Oldest first. Follows no link, only reads, and needs no lock. */

@@ -153,13 +153,13 @@ export interface RemovalTarget extends TopicPartition {
   readonly followsLogStart?: boolean
 }
 
-interface Witnesses {
+interface Observers {
   readonly logger: Logger
   readonly probe: { countRemoval(cause: string): void }
 }
 
 /** Returns false, with a warning, if the cause may not remove these records. Call it in the turn that begins the removal. */
-export function admit({ logger, probe }: Witnesses, log: RemovalTarget, removal: Removal): boolean {
+export function admit({ logger, probe }: Observers, log: RemovalTarget, removal: Removal): boolean {
   const { topic, partition, logStartOffset, logEndOffset, highWatermark } = log
   const fields = { topic, partition, ...removal, logStartOffset, logEndOffset, highWatermark }
   const reason = refusalOf(log, removal)

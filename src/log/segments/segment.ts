@@ -52,7 +52,7 @@ export interface SegmentFiles extends Remover {
   readonly buffers: ReadBuffers
 }
 
-/** A place between two batches. */
+/** A position between two batches. */
 export interface SegmentEnd {
   readonly position: number
   /** Exclusive. */

@@ -7,7 +7,7 @@ const settleMs: Readonly<Record<TimeUse, number>> = { expiry: 3_600_000, deliver
 /** The wall clock may drift from the monotonic clock by this fraction of the time. NTP corrects by at most half of it. */
 const maxDrift = 0.001
 /** A new controller hears all brokers within this time. */
-const witnessWaitMs = 10_000
+const comparisonTimeoutMs = 10_000
 
 /**
  * A node's wall clock, checked against the other nodes' and against the monotonic clock.
@@ -67,13 +67,13 @@ export class NodeClock implements Clock {
     if (offsetsMs.length > 1) {
       this.#comparedAtMs = monotonicMs
       this.#judge(offsetsMs)
-    } else if (monotonicMs - this.#comparedAtMs >= witnessWaitMs) {
+    } else if (monotonicMs - this.#comparedAtMs >= comparisonTimeoutMs) {
       this.#agreedOffsetMs = undefined
       this.#disputedOffsetMs = Number.POSITIVE_INFINITY
     }
     // An older controller sends no times. Without them nothing would expire for an hour after each step of an upgrade.
-    const hasNoWitness = offsetsMs.length === 0 || (isOnlyBroker && offsetsMs.length === 1)
-    if (this.#agreedOffsetMs !== undefined || hasNoWitness) this.#confirmStart()
+    const hasNoComparison = offsetsMs.length === 0 || (isOnlyBroker && offsetsMs.length === 1)
+    if (this.#agreedOffsetMs !== undefined || hasNoComparison) this.#confirmStart()
     this.#settle(this.now() - monotonicMs, monotonicMs)
   }
 
@@ -83,11 +83,11 @@ export class NodeClock implements Clock {
   }
 
   get condition(): BrokerCondition | undefined {
-    const message = this.#doubt()
+    const message = this.#disagreement()
     return message === undefined ? undefined : { kind: 'wrong-clock', message, isCritical: false }
   }
 
-  #doubt(): string | undefined {
+  #disagreement(): string | undefined {
     const nowMs = this.now()
     const aheadMs = this.#own.now() - nowMs
     if (this.isWrong) {

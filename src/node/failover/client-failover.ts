@@ -82,7 +82,7 @@ export class ClientFailover {
       fetchWaitMs: values.replicaFetchWaitMaxMs,
       onChange: (access) => {
         const fields = {
-          steppedBackFor: coordination.standing.steppedBackFor,
+          steppedBackFor: coordination.brokerState.steppedBackFor,
           refusesWrites: steering !== undefined,
         }
         if (access === 'closed') logger.warn(fields, 'broker is cut off from the cluster')
@@ -91,7 +91,7 @@ export class ClientFailover {
       },
     })
     this.conditions = () =>
-      conditionsOf(this.#cutOff.isCutOff, coordination.standing, followers.slowIds).concat(nodeClock.condition ?? [])
+      conditionsOf(this.#cutOff.isCutOff, coordination.brokerState, followers.slowIds).concat(nodeClock.condition ?? [])
     coordination.onMetadata((delta, next) => {
       if (steering !== undefined) this.#notices.applyDelta(delta, next)
       this.#cutOff.onMetadata()

@@ -1,10 +1,10 @@
 import { type BrokerCondition, type BrokerId, listText } from '../../base/index.ts'
-import type { Standing } from '../../control-plane/index.ts'
+import type { BrokerState } from '../../control-plane/index.ts'
 
 /** The conditions that hold for a broker now. `slowIds` are its slow followers. */
 export function conditionsOf(
   isCutOff: boolean,
-  { steppedBackFor, trouble, divergedIds = [] }: Standing,
+  { steppedBackFor, trouble, divergedIds = [] }: BrokerState,
   slowIds: readonly BrokerId[],
 ): BrokerCondition[] {
   const conditions: BrokerCondition[] = []

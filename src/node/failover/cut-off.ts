@@ -29,7 +29,7 @@ interface CutOffOptions {
   readonly brokerId: BrokerId
   readonly clock: Clock
   readonly timers: Timers
-  readonly coordination: Pick<Coordination, 'standing' | 'image'>
+  readonly coordination: Pick<Coordination, 'brokerState' | 'image'>
   readonly followers: Pick<FollowerWatch, 'inSyncCount' | 'silentFor'>
   /** `broker.heartbeat.interval.ms`. */
   readonly heartbeatIntervalMs: number
@@ -94,7 +94,7 @@ export class CutOff {
   }
 
   #tick(): void {
-    const { confirmedAtMs, steppedBackFor, waitsForThreads } = this.#options.coordination.standing
+    const { confirmedAtMs, steppedBackFor, waitsForThreads } = this.#options.coordination.brokerState
     if (confirmedAtMs !== this.#confirmedAtMs) this.#onConfirmed()
     else if (!waitsForThreads) this.#unconfirmedMs += tickMs
     this.#confirmedAtMs = confirmedAtMs

@@ -28,7 +28,7 @@ interface BrokerRoutesOptions {
   readonly image: () => Pick<MetadataImage, 'cluster'>
 }
 
-/** A request may wait this long for its commit without raising doubts about the link. */
+/** A request may wait this long for its commit before the link is suspected. */
 const slowMs = 250
 /** The direct ping has this lead over the relayed one. Load delays both, and so changes no route. */
 const pingMs = 500

@@ -32,7 +32,7 @@ interface RescueRequest {
 interface Outcome {
   /** The reason why `execute` would be refused. */
   readonly refusal: string | null
-  /** The place of the former metadata log, if it was set aside. */
+  /** The path of the former metadata log, if it was set aside. */
   readonly keptIn: string | null
 }
 

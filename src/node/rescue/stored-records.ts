@@ -90,10 +90,10 @@ async function findInBucket(
   }
   const store = await openObjectStore(platform, values.remoteLogStorageUrl!, s3)
   const found: StoredRecords['onlyInBucket'] = []
-  const places = tiered.flatMap(({ name, topicId, partitions }) =>
+  const topicPartitions = tiered.flatMap(({ name, topicId, partitions }) =>
     partitions.map(({ partition }) => ({ name, topicId, partition })),
   )
-  await forEachBounded(places, maxConcurrentReads, async ({ name, topicId, partition }) => {
+  await forEachBounded(topicPartitions, maxConcurrentReads, async ({ name, topicId, partition }) => {
     const keys = new PartitionKeys(
       rootOf(clusterId),
       topicId,

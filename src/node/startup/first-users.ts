@@ -20,21 +20,21 @@ interface FirstUsersOptions {
 const timeoutMs = 60_000
 
 /** Parses one `NAME=PASSWORD`. Throws `ConfigError`, which never quotes the text. */
-export function parseUser(text: string, place: string): FirstUser {
+export function parseUser(text: string, location: string): FirstUser {
   const [, name, password] = /^([^=]*)=(.*)$/s.exec(text) ?? []
   if (name?.trim() && password) return { name: name.trim(), password }
-  throw new ConfigError([{ key: undefined, message: `${place}: expected NAME=PASSWORD` }])
+  throw new ConfigError([{ key: undefined, message: `${location}: expected NAME=PASSWORD` }])
 }
 
 /** Parses one user a line. Skips empty lines and `#` comments, and trims names and passwords. Throws `ConfigError`. */
 export function parseUserLines(text: string, source: string): FirstUser[] {
   return text.split(/\r\n?|\n/).flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return []
-    const place = `${source} line ${index + 1}`
-    const user = parseUser(line.trim(), place)
+    const location = `${source} line ${index + 1}`
+    const user = parseUser(line.trim(), location)
     const password = user.password.trim()
     if (!/[,\s][\w.-]+=./.test(password)) return [{ ...user, password }]
-    const message = `${place} looks like several users: expected one NAME=PASSWORD per line`
+    const message = `${location} looks like several users: expected one NAME=PASSWORD per line`
     throw new ConfigError([{ key: undefined, message }])
   })
 }

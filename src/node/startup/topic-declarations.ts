@@ -29,26 +29,30 @@ const maxDeclaredTopics = 100_000
 
 /**
  * The topics of a text such as `orders:3,payments,audit:1:cleanup.policy=compact;retention.ms=-1`: names, each with an
- * optional number of partitions and configs. `place` names the text in errors: `ROOKERY_TOPICS`, `--topic`. Throws
+ * optional number of partitions and configs. `location` names the text in errors: `ROOKERY_TOPICS`, `--topic`. Throws
  * `ConfigError`.
  */
-export function parseTopicList(text: string, place: string): CreateTopicRequest[] {
+export function parseTopicList(text: string, location: string): CreateTopicRequest[] {
   const problems: ConfigProblem[] = []
   const parts = text.split(',').map((part) => part.trim())
-  const declarations = parts.filter((part) => part !== '').map((part) => parseDeclaration(part, place, problems))
+  const declarations = parts.filter((part) => part !== '').map((part) => parseDeclaration(part, location, problems))
   if (problems.length > 0) throw new ConfigError(problems)
-  return topicRequests(declarations, place)
+  return topicRequests(declarations, location)
 }
 
 /** Parses `name:partitions:configs`. No topic name has a colon. */
-function parseDeclaration(text: string, place: string, problems: ConfigProblem[]): Exclude<TopicDeclaration, string> {
+function parseDeclaration(
+  text: string,
+  location: string,
+  problems: ConfigProblem[],
+): Exclude<TopicDeclaration, string> {
   const [name = '', partitions = '', ...rest] = text.split(':')
-  const configs = parseConfigs(rest.join(':'), text, place, problems)
+  const configs = parseConfigs(rest.join(':'), text, location, problems)
   if (/^\d{1,6}$/.test(partitions)) return { name, partitions: Number(partitions), configs }
   if (partitions !== '')
     problems.push({
       key: undefined,
-      message: `${place}: ${text}: the partition count must be a number, as in ${name}:3`,
+      message: `${location}: ${text}: the partition count must be a number, as in ${name}:3`,
     })
   return { name, configs }
 }
@@ -82,37 +86,37 @@ function parseWithLongs(text: string): unknown {
  * Validates and converts declarations, which may come from JavaScript or a file. Throws one ConfigError that names
  * every fault.
  */
-export function topicRequests(declarations: readonly TopicDeclaration[], place: string): CreateTopicRequest[] {
+export function topicRequests(declarations: readonly TopicDeclaration[], location: string): CreateTopicRequest[] {
   if (declarations.length > maxDeclaredTopics) {
-    const message = `${place}: ${declarations.length} topics: expected at most ${maxDeclaredTopics}`
+    const message = `${location}: ${declarations.length} topics: expected at most ${maxDeclaredTopics}`
     throw new ConfigError([{ key: undefined, message }])
   }
   const problems: ConfigProblem[] = []
   const requests = declarations.flatMap((declaration): CreateTopicRequest[] => {
-    if (!isDeclaration(declaration, place, problems)) return []
+    if (!isDeclaration(declaration, location, problems)) return []
     const {
       name,
       partitions = -1,
       replicationFactor = -1,
       configs = {},
-    } = typeof declaration === 'string' ? parseDeclaration(declaration, place, problems) : declaration
+    } = typeof declaration === 'string' ? parseDeclaration(declaration, location, problems) : declaration
     const texts = new Map(Object.entries(configs).map(([key, value]) => [key, String(value)]))
     const fault = validateTopicOverrides(texts)
-    if (fault !== undefined) problems.push({ key: fault.key, message: `${place}: topic ${name}: ${fault.message}` })
+    if (fault !== undefined) problems.push({ key: fault.key, message: `${location}: topic ${name}: ${fault.message}` })
     if (partitions !== -1 && (!Number.isInteger(partitions) || partitions < 1)) {
       problems.push({
         key: undefined,
-        message: `${place}: topic ${name}: ${JSON.stringify(partitions)} partitions: ${allowedCount(partitions)}`,
+        message: `${location}: topic ${name}: ${JSON.stringify(partitions)} partitions: ${allowedCount(partitions)}`,
       })
     }
     if (replicationFactor !== -1 && !(Number.isInteger(replicationFactor) && replicationFactor >= 1)) {
-      const message = `${place}: topic ${name}: ${JSON.stringify(replicationFactor)} replicas: ${allowedCount(replicationFactor)}`
+      const message = `${location}: topic ${name}: ${JSON.stringify(replicationFactor)} replicas: ${allowedCount(replicationFactor)}`
       problems.push({ key: undefined, message })
     }
     return [{ name, partitionCount: partitions, replicationFactor, configs: texts }]
   })
   for (const [name, { length }] of Map.groupBy(requests, (request) => request.name)) {
-    if (length > 1) problems.push({ key: undefined, message: `${place}: topic ${name} is declared twice` })
+    if (length > 1) problems.push({ key: undefined, message: `${location}: topic ${name} is declared twice` })
   }
   if (problems.length > 0) throw new ConfigError(problems)
   return requests
@@ -158,13 +162,13 @@ function allowedCount(given: unknown): string {
   return `expected 1 or more${typeof given === 'string' ? ', as a number without quotes' : ''}`
 }
 
-function parseConfigs(text: string, part: string, place: string, problems: ConfigProblem[]): Record<string, string> {
+function parseConfigs(text: string, part: string, location: string, problems: ConfigProblem[]): Record<string, string> {
   const configs: Record<string, string> = {}
   for (const setting of text.split(';').map((setting) => setting.trim())) {
     if (setting === '') continue
     const equals = setting.indexOf('=')
     if (equals < 1) {
-      problems.push({ key: undefined, message: `${place}: ${part}: configs are key=value, separated by semicolons` })
+      problems.push({ key: undefined, message: `${location}: ${part}: configs are key=value, separated by semicolons` })
     } else {
       configs[setting.slice(0, equals)] = setting.slice(equals + 1)
     }
@@ -175,9 +179,9 @@ function parseConfigs(text: string, part: string, place: string, problems: Confi
 const fieldNames: ReadonlySet<string> = new Set(['name', 'partitions', 'replicationFactor', 'configs'])
 
 /** True if `value` is usable as a declaration. Adds its faults and unknown fields to `problems`. */
-function isDeclaration(value: unknown, place: string, problems: ConfigProblem[]): value is TopicDeclaration {
+function isDeclaration(value: unknown, location: string, problems: ConfigProblem[]): value is TopicDeclaration {
   if (typeof value === 'string') return true
-  const report = (message: string) => problems.push({ key: undefined, message: `${place}: ${message}` })
+  const report = (message: string) => problems.push({ key: undefined, message: `${location}: ${message}` })
   const allowed = [...fieldNames].join(', ')
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     report(`${shortened(JSON.stringify(value) ?? String(value))}: expected a name, or an object with ${allowed}`)

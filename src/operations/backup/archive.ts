@@ -13,7 +13,7 @@ import {
   type Snapshot,
   type SnapshotName,
 } from './format/index.ts'
-import type { PatientStore } from './patient-store.ts'
+import type { RetryingStore } from './retrying-store.ts'
 
 /** The backup at one time. */
 export interface View {
@@ -33,7 +33,7 @@ const listedPerCall = 20_000
 
 /** Reads and writes the objects of one cluster in a store. A read throws `DamagedObjectError` if only that object is at fault. */
 export class Archive {
-  readonly store: PatientStore
+  readonly store: RetryingStore
   readonly clusterId: string
   #unreadableInARow = new Set<string>()
   /** The last listing, with the writes and deletions that have succeeded since. */
@@ -43,7 +43,7 @@ export class Archive {
   /** The writes during each listing that is under way. The listing may lack them. */
   readonly #writesInListings = new Set<StoredObject[]>()
 
-  constructor(store: PatientStore, clusterId: string) {
+  constructor(store: RetryingStore, clusterId: string) {
     this.store = store
     this.clusterId = clusterId
   }

@@ -34,12 +34,12 @@ import {
   ClusterLostError,
   checkSameCluster,
   confirmDeleted,
+  knownTopicIdsOf,
   type NamedTopic,
   setAsideAmong,
-  witnessIdsOf,
 } from './lost-topics.ts'
-import { patientStore } from './patient-store.ts'
 import { RecordCopier } from './record-copier.ts'
+import { retryingStore } from './retrying-store.ts'
 
 export interface BackupOptions {
   readonly source: Cluster
@@ -95,7 +95,7 @@ export class Backup {
     if (!/^[\w-]+$/.test(clusterId) || topics.some(({ topicId }) => topicId === zeroUuid)) {
       throw new MirrorError('A backup needs a plain cluster id, and topic ids, which Kafka has from 2.8 on')
     }
-    const archive = new Archive(patientStore(store, source.platform.timers), clusterId)
+    const archive = new Archive(retryingStore(store, source.platform.timers), clusterId)
     const { snapshot } = await archive.viewAt(await archive.listSnapshots())
     const selected = new Set<string>(topics.map(({ topicId }) => topicId))
     const times = snapshot?.topics.filter(({ topicId }) => selected.has(topicId)).map(({ timeMs }) => timeMs) ?? []
@@ -178,7 +178,7 @@ export class Backup {
     const earlier = [stored ?? [], this.#last?.snapshot ?? []].flat()
     const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
     const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
-    const doubt = await source
+    const unconfirmed = await source
       .confirmView()
       .catch((error: unknown) => (error instanceof UnconfirmedViewError ? error : Promise.reject(error)))
     const { clusterId, topics, listed, denied } = await describeSource(source, copySelectorOf(patterns), 'skip-denied')
@@ -190,12 +190,12 @@ export class Backup {
       timeMs,
       previous: [...new Set([...view.parts.keys(), ...(this.#last === undefined ? [] : [this.#last.key])])],
       unsavedTopics: listed.filter(({ isInternal }) => !isInternal).map(({ name }) => name),
-      witnessIds: witnessIdsOf(listed),
+      witnessIds: knownTopicIdsOf(listed),
       unread,
     }
-    if (doubt !== undefined) {
-      const outcome = await this.#salvage(identity, topics, base, doubt.message)
-      throw new MirrorError(`${doubt.message}. ${outcome}, and nothing has expired`)
+    if (unconfirmed !== undefined) {
+      const outcome = await this.#salvage(identity, topics, base, unconfirmed.message)
+      throw new MirrorError(`${unconfirmed.message}. ${outcome}, and nothing has expired`)
     }
     const isAccepted = acceptsLoss === true && this.#last === undefined
     if (base !== undefined && !isAccepted) await checkSameCluster(source, base, listed, topics)
@@ -330,7 +330,7 @@ export class Backup {
     const archive = this.#archive
     const { clusterId } = archive
     // A deletion is remembered while the store has a slice of the topic, or a snapshot that may name it.
-    const stored = new Set([...tables.values()].map(({ place }) => place.topicId))
+    const stored = new Set([...tables.values()].map(({ location }) => location.topicId))
     const oldestMs = snapshots[0]?.timeMs ?? 0
     const deletedTopics = merged.deletedTopics.filter(({ topicId, timeMs }) => stored.has(topicId) || timeMs > oldestMs)
     const snapshot = { ...merged, deletedTopics }
@@ -366,8 +366,8 @@ export class Backup {
       // A snapshot that is unreadable, or that another job has just written, may ask for a longer time.
       const newest = await withUnreadKeeps(this.#archive, names, await this.#archive.viewAt(names))
       const isLonger = (newest.snapshot?.keep?.ms ?? 0) > (snapshot.keep?.ms ?? 0)
-      const isInDoubt = names.some(({ key, timeMs }) => view.damaged.has(key) && timeMs > limitMs)
-      if (own === undefined || isLonger || (isInDoubt && view.snapshot === undefined)) return null
+      const mayKeepLonger = names.some(({ key, timeMs }) => view.damaged.has(key) && timeMs > limitMs)
+      if (own === undefined || isLonger || (mayKeepLonger && view.snapshot === undefined)) return null
       const leadMs = this.#options.source.platform.clock.now() - own.modifiedMs
       if (own.modifiedMs > 0 && leadMs > maxClockLeadMs) {
         return `This machine's clock is ahead of the store's, which shows ${isoTime(own.modifiedMs)}`

@@ -16,11 +16,11 @@ export interface NamedTopic {
   readonly topicId: string
 }
 
-const maxWitnesses = 32
+const maxKnownTopicIds = 32
 
-export function witnessIdsOf(listed: readonly ListedTopic[]): string[] {
+export function knownTopicIdsOf(listed: readonly ListedTopic[]): string[] {
   const internalFirst = listed.toSorted((left, right) => Number(right.isInternal) - Number(left.isInternal))
-  return internalFirst.slice(0, maxWitnesses).map(({ topicId }) => topicId)
+  return internalFirst.slice(0, maxKnownTopicIds).map(({ topicId }) => topicId)
 }
 
 /**

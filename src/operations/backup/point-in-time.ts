@@ -34,11 +34,11 @@ interface Reach extends Pick<Prefix, 'endOffset' | 'lastTimeMs'> {
 
 const maxConcurrentTopics = 4
 
-/** `base` is the backup at `untilMs`, or its first snapshot if that is later. `doubts` are sentences. */
+/** `base` is the backup at `untilMs`, or its first snapshot if that is later. `caveats` are sentences. */
 export async function snapshotUntil(
   base: Snapshot,
   options: PlanOptions,
-): Promise<{ readonly snapshot: Snapshot; readonly doubts: readonly string[]; readonly cutOf: CutOf }> {
+): Promise<{ readonly snapshot: Snapshot; readonly caveats: readonly string[]; readonly cutOf: CutOf }> {
   const { untilMs, isSelected } = options
   const later = base.timeMs > untilMs ? [] : await nextSnapshots(options)
   const next = new Map<string, SnapshotTopic>()
@@ -64,13 +64,13 @@ export async function snapshotUntil(
   for (const { name, topicId, timeMs } of base.topics.filter(({ name }) => isSelected(name) && !next.has(name))) {
     const goneMs = deleted.find((each) => each.topicId === topicId)?.timeMs
     if (goneMs !== undefined && timeMs < untilMs)
-      planner.doubts.push(`Topic ${name} is restored, although it was deleted ${betweenText(timeMs, goneMs)}`)
+      planner.caveats.push(`Topic ${name} is restored, although it was deleted ${betweenText(timeMs, goneMs)}`)
   }
   const groups = groupsOf(
     base,
     base.timeMs < untilMs ? later : [],
     topics,
-    (text) => planner.doubts.push(text),
+    (text) => planner.caveats.push(text),
     isSelected,
   )
   const snapshot = {
@@ -80,7 +80,7 @@ export async function snapshotUntil(
     topics: [...topics.values()].sort((left, right) => (left.name < right.name ? -1 : 1)),
     unsavedTopics: base.unsavedTopics.filter((name) => !topics.has(name)),
   }
-  return { snapshot, doubts: planner.sentences(), cutOf }
+  return { snapshot, caveats: planner.sentences(), cutOf }
 }
 
 /** Each selection's first readable snapshot after the time, the oldest first. */
@@ -99,7 +99,7 @@ function betweenText(fromMs: number, toMs: number): string {
 }
 
 class TopicPlanner {
-  readonly doubts: string[] = []
+  readonly caveats: string[] = []
   readonly #options: PlanOptions
   readonly #base: Snapshot
   readonly #cutOf: CutOf
@@ -115,7 +115,7 @@ class TopicPlanner {
   sentences(): string[] {
     const names = someOf([...this.#trimmed].sort())
     const trimmed = `The oldest records of these topics were deleted before the next snapshot, maybe before that time, and are restored: ${names}`
-    return [...this.doubts.sort(), ...(this.#trimmed.size > 0 ? [trimmed] : [])]
+    return [...this.caveats.sort(), ...(this.#trimmed.size > 0 ? [trimmed] : [])]
   }
 
   /** Both have the same name, and one may be missing. Undefined if no such topic is known to have existed. */
@@ -141,9 +141,9 @@ class TopicPlanner {
         const choice = existed
           ? 'The new topic has a record by that time, so it is restored, and its groups begin at its first record'
           : 'The earlier one is restored'
-        this.doubts.push(`Topic ${name} was created again ${between}. ${choice}`)
+        this.caveats.push(`Topic ${name} was created again ${between}. ${choice}`)
       } else if (!existed)
-        this.doubts.push(
+        this.caveats.push(
           `Topic ${name} is not restored: it was created ${between}, and the backup has no record of it by that time`,
         )
     }
@@ -162,17 +162,17 @@ class TopicPlanner {
     const count = after.partitions.length
     if ((await this.#lastTimeMsOf(after, known.length)) >= 0) {
       if ((await this.#lastTimeMsOf(after, count - 1)) < 0)
-        this.doubts.push(`Topic ${name} gets ${count} partitions, although the last ones were added ${between}`)
+        this.caveats.push(`Topic ${name} gets ${count} partitions, although the last ones were added ${between}`)
       return { ...before, partitions: [...partitions, ...added] }
     }
-    this.doubts.push(`Topic ${name} lacks the partitions that were added ${between}: none has a record by that time`)
+    this.caveats.push(`Topic ${name} lacks the partitions that were added ${between}: none has a record by that time`)
     return { ...before, partitions }
   }
 
   /** Of partitions that only the next snapshot has. */
   #checkStarts(name: string, partitions: readonly PartitionRange[], between: string): void {
     if (partitions.some(({ startOffset }) => startOffset > 0))
-      this.doubts.push(`Topic ${name} may lack records: the first ones of a new partition were deleted ${between}`)
+      this.caveats.push(`Topic ${name} may lack records: the first ones of a new partition were deleted ${between}`)
   }
 
   /** One generation, because two may have different records at one offset. */
@@ -192,11 +192,11 @@ class TopicPlanner {
     const other = isCompacted(before) ? undefined : await this.#reachOf(after, partition)
     if (other === undefined || other.lastTimeMs < 0 || other.endOffset <= own.endOffset) {
       const cause = isCompacted(before) ? ', and the new copy was compacted' : ''
-      this.doubts.push(`${copied}${cause}, so it may lack records from offset ${own.endOffset} on. ${exact}`)
+      this.caveats.push(`${copied}${cause}, so it may lack records from offset ${own.endOffset} on. ${exact}`)
       return old
     }
     if (next.startOffset > old.startOffset)
-      this.doubts.push(`${copied}, and lacks the offsets below ${next.startOffset}, which were deleted then. ${exact}`)
+      this.caveats.push(`${copied}, and lacks the offsets below ${next.startOffset}, which were deleted then. ${exact}`)
     return next
   }
 
@@ -208,7 +208,7 @@ class TopicPlanner {
       const fromOffset = (isEarlier ? known.partitions[partition]?.endOffset : undefined) ?? startOffset
       if (!(await this.#hasHole(topic, partition, fromOffset))) continue
       const times = [isEarlier ? known : undefined, isEarlier ? after : topic].flatMap((each) => each?.timeMs ?? [])
-      this.doubts.push(
+      this.caveats.push(
         `Topic ${topic.name} was compacted before the backup copied it, so keys that were written again later may have older values, or none. It is exact with --until ${times.map(isoTime).join(' or ')}`,
       )
       return
@@ -302,7 +302,7 @@ function groupsOf(
   base: Snapshot,
   later: readonly Snapshot[],
   topics: ReadonlyMap<string, SnapshotTopic>,
-  onDoubt: (text: string) => void,
+  onCaveat: (text: string) => void,
   isSelected: (topic: string) => boolean,
 ): Pick<Snapshot, 'groups' | 'shareGroups'> {
   const known = new Map(base.topics.map((topic) => [topic.name, topic]))
@@ -347,9 +347,9 @@ function groupsOf(
     (position, startOffset) => ({ ...position, startOffset, states: [] }),
   )
   const began = `that began after ${isoTime(base.timeMs)}`
-  if (newer.groups.size > 0) onDoubt(`Groups ${began}, and start as new ones: ${someOf([...newer.groups].sort())}`)
+  if (newer.groups.size > 0) onCaveat(`Groups ${began}, and start as new ones: ${someOf([...newer.groups].sort())}`)
   if (newer.shareGroups.size > 0)
-    onDoubt(`Share groups ${began}, and start at the first record: ${someOf([...newer.shareGroups].sort())}`)
+    onCaveat(`Share groups ${began}, and start at the first record: ${someOf([...newer.shareGroups].sort())}`)
   return {
     groups: groups.map(({ groupId, entries }) => ({ groupId, commits: entries })),
     shareGroups: shareGroups.map(({ groupId, entries }) => ({ groupId, positions: entries })),

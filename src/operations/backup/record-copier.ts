@@ -6,12 +6,12 @@ import type { Notices, Stop } from '../copy/index.ts'
 import {
   Follower,
   isTransient,
-  placesOf,
   policiesOf,
   reachableEndOffsets,
   readIfAllowed,
   type SourceTopic,
   tombstoneLifeMsOf,
+  topicPartitionsOf,
 } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
 import {
@@ -55,10 +55,14 @@ export class RecordCopier {
     this.#archive = archive
     this.#notices = notices
     this.#scrubber = new Scrubber(archive, source.platform.random.int(2 ** 30))
-    this.#sink = new SliceSink(archive, (place, reason) =>
-      notices.always(`${partitionName(place)} is copied anew. ${reason}`),
+    this.#sink = new SliceSink(archive, (topicPartition, reason) =>
+      notices.always(`${partitionName(topicPartition)} is copied anew. ${reason}`),
     )
-    this.follower = new Follower({ source, sink: this.#sink, onStopped: (place, stop) => this.#onStopped(place, stop) })
+    this.follower = new Follower({
+      source,
+      sink: this.#sink,
+      onStopped: (topicPartition, stop) => this.#onStopped(topicPartition, stop),
+    })
   }
 
   get storedBytes(): number {
@@ -86,12 +90,12 @@ export class RecordCopier {
     if (mode === undefined) await this.#rewriteCompacted(topics)
     const failed = new Map<string, string>()
     for (let round = 1; ; round++) {
-      const { ends, failures } = await reachableEndOffsets(this.#source, placesOf(without(topics, failed)))
+      const { ends, failures } = await reachableEndOffsets(this.#source, topicPartitionsOf(without(topics, failed)))
       for (const [name, reason] of [...failures, ...(await this.follower.tryCatchUp(ends))]) failed.set(name, reason)
-      const copied = placesOf(without(topics, failed)).map((place) => {
-        const stream = this.#sink.streamOf(place)!
+      const copied = topicPartitionsOf(without(topics, failed)).map((topicPartition) => {
+        const stream = this.#sink.streamOf(topicPartition)!
         const { generation, startOffset, endOffset } = stream
-        return { place, stream, range: { generation, startOffset, endOffset } }
+        return { topicPartition, stream, range: { generation, startOffset, endOffset } }
       })
       const refusals = await this.#sink.flush()
       for (const { name, topicId } of topics)
@@ -99,18 +103,18 @@ export class RecordCopier {
       const inventory = await (round === 1 ? this.#archive.currentInventory() : this.#archive.readInventory())
       if (round === 1) await this.#scrub(inventory, base)
       const unsound = copied
-        .filter(({ place }) => !failed.has(place.topic))
+        .filter(({ topicPartition }) => !failed.has(topicPartition.topic))
         .filter(
-          ({ place, stream, range }) =>
+          ({ topicPartition, stream, range }) =>
             // A generation that began meanwhile is not complete.
-            this.#sink.streamOf(place) !== stream ||
-            range.endOffset < ends.get(partitionName(place))! ||
-            !this.#checkStored(place, range, inventory),
+            this.#sink.streamOf(topicPartition) !== stream ||
+            range.endOffset < ends.get(partitionName(topicPartition))! ||
+            !this.#checkStored(topicPartition, range, inventory),
         )
       if (unsound.length > 0 && round < maxRounds) continue
-      for (const { place } of unsound)
-        failed.set(place.topic, `The store keeps losing slices of ${partitionName(place)}`)
-      const ranges = new Map(copied.map(({ place, range }) => [partitionName(place), range]))
+      for (const { topicPartition } of unsound)
+        failed.set(topicPartition.topic, `The store keeps losing slices of ${partitionName(topicPartition)}`)
+      const ranges = new Map(copied.map(({ topicPartition, range }) => [partitionName(topicPartition), range]))
       const saved = without(topics, failed).map((topic) => ({
         name: topic.name,
         topicId: topic.topicId,
@@ -118,7 +122,7 @@ export class RecordCopier {
         settings: Object.fromEntries(topic.settings),
         skippedSettings: topic.skippedSettings,
         replicationFactor: topic.replicationFactor,
-        partitions: placesOf([topic]).map((place) => ranges.get(partitionName(place))!),
+        partitions: topicPartitionsOf([topic]).map((topicPartition) => ranges.get(partitionName(topicPartition))!),
       }))
       return { saved, failed, inventory }
     }
@@ -127,17 +131,19 @@ export class RecordCopier {
   async #follow(topics: readonly SourceTopic[], base: Snapshot | undefined, nowMs: number): Promise<void> {
     const known = new Map(base?.topics.map((topic) => [topic.topicId, topic]))
     const isOpen = (topic: SourceTopic) =>
-      placesOf([topic]).every((place) => this.#sink.streamOf(place)?.topicId === topic.topicId)
+      topicPartitionsOf([topic]).every(
+        (topicPartition) => this.#sink.streamOf(topicPartition)?.topicId === topic.topicId,
+      )
     const isKnown = (topic: SourceTopic) => isOpen(topic) && known.has(topic.topicId)
     const inventory = topics.every(isKnown) ? undefined : await this.#archive.readInventory()
     const followed = topics.map(({ name, topicId, partitionCount, settings }) => {
       let beganMs = nowMs
-      for (const place of inventory === undefined ? [] : placesOf([{ name, partitionCount }])) {
-        const range = known.get(topicId)?.partitions[place.partition]
-        beganMs = Math.min(beganMs, inventory!.of(topicId, place.partition)[0]?.modifiedMs ?? nowMs)
-        if (this.#sink.streamOf(place)?.topicId === topicId) continue
-        this.#sink.open(place, topicId, inventory!, range)
-        if (range !== undefined) this.#reportLoss(place, range, inventory!)
+      for (const topicPartition of inventory === undefined ? [] : topicPartitionsOf([{ name, partitionCount }])) {
+        const range = known.get(topicId)?.partitions[topicPartition.partition]
+        beganMs = Math.min(beganMs, inventory!.of(topicId, topicPartition.partition)[0]?.modifiedMs ?? nowMs)
+        if (this.#sink.streamOf(topicPartition)?.topicId === topicId) continue
+        this.#sink.open(topicPartition, topicId, inventory!, range)
+        if (range !== undefined) this.#reportLoss(topicPartition, range, inventory!)
       }
       const { isCompacted } = policiesOf(settings)
       const times = { tombstoneLifeMs: tombstoneLifeMsOf(settings), caughtUpMs: known.get(topicId)?.timeMs ?? beganMs }
@@ -153,26 +159,26 @@ export class RecordCopier {
     }
   }
 
-  #onStopped(place: TopicPartition, { cause, reason }: Stop): void {
+  #onStopped(topicPartition: TopicPartition, { cause, reason }: Stop): void {
     if (cause === 'old-format' || cause === 'refused') return
-    this.#notices.always(`${partitionName(place)} is copied anew. ${reason}`)
-    this.#copyAnew(place)
+    this.#notices.always(`${partitionName(topicPartition)} is copied anew. ${reason}`)
+    this.#copyAnew(topicPartition)
   }
 
-  #copyAnew(place: TopicPartition): void {
-    this.#sink.beginGeneration(place)
-    this.follower.restart(place)
+  #copyAnew(topicPartition: TopicPartition): void {
+    this.#sink.beginGeneration(topicPartition)
+    this.follower.restart(topicPartition)
   }
 
   /** False if the listing cannot restore `range`. The partition's copy then goes on from what the listing has. */
-  #checkStored(place: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
-    const { topicId } = this.#sink.streamOf(place)!
-    const all = inventory.of(topicId, place.partition)
+  #checkStored(topicPartition: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
+    const { topicId } = this.#sink.streamOf(topicPartition)!
+    const all = inventory.of(topicId, topicPartition.partition)
     // Another job has begun a generation, and this one will expire.
     const isOutdated = all.some(({ generation }) => generation > range.generation)
-    if (isOutdated || this.#reportLoss(place, range, inventory)) {
-      this.#sink.open(place, topicId, inventory, range)
-      this.follower.restart(place)
+    if (isOutdated || this.#reportLoss(topicPartition, range, inventory)) {
+      this.#sink.open(topicPartition, topicId, inventory, range)
+      this.follower.restart(topicPartition)
       return false
     }
     const { damagedSlices } = this.#scrubber
@@ -180,16 +186,16 @@ export class RecordCopier {
     const intact = all.filter(({ key }) => !damagedSlices.has(key))
     if (coveredEnd(intact, range) >= range.endOffset) return true
     const { key } = slicesFrom(all, range.generation, range.startOffset).find((each) => damagedSlices.has(each.key))!
-    this.#notices.always(`${partitionName(place)} is copied anew. ${damagedSlices.get(key)}`)
-    this.#copyAnew(place)
+    this.#notices.always(`${partitionName(topicPartition)} is copied anew. ${damagedSlices.get(key)}`)
+    this.#copyAnew(topicPartition)
     return false
   }
 
   /** True if the listing lacks a slice of `range`. */
-  #reportLoss(place: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
-    const end = coveredEnd(inventory.of(this.#sink.streamOf(place)!.topicId, place.partition), range)
+  #reportLoss(topicPartition: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
+    const end = coveredEnd(inventory.of(this.#sink.streamOf(topicPartition)!.topicId, topicPartition.partition), range)
     if (end >= range.endOffset) return false
-    const lost = `The store has lost the slice of ${partitionName(place)} with offset ${end}`
+    const lost = `The store has lost the slice of ${partitionName(topicPartition)} with offset ${end}`
     this.#notices.always(`${lost}. The records that the cluster still has are copied again`)
     return true
   }
@@ -206,9 +212,9 @@ export class RecordCopier {
   /** Slices are never compacted, so a partition whose slices have twice its size is copied anew. */
   async #rewriteCompacted(topics: readonly SourceTopic[]): Promise<void> {
     const source = this.#source
-    const storedBytesOf = (place: TopicPartition) => this.#sink.streamOf(place)!.storedBytes
-    const compacted = placesOf(topics.filter(({ settings }) => policiesOf(settings).isCompacted))
-    const large = compacted.filter((place) => storedBytesOf(place) >= minRewriteBytes)
+    const storedBytesOf = (topicPartition: TopicPartition) => this.#sink.streamOf(topicPartition)!.storedBytes
+    const compacted = topicPartitionsOf(topics.filter(({ settings }) => policiesOf(settings).isCompacted))
+    const large = compacted.filter((topicPartition) => storedBytesOf(topicPartition) >= minRewriteBytes)
     try {
       for (const [leaderId, led] of await groupByLeader(source, large)) {
         const directories = await readIfAllowed(source, () => describeLogDirs(source, leaderId, led))

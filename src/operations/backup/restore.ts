@@ -15,11 +15,11 @@ import {
   mirrorKeys,
   mirrorSettingsOf,
   openCopies,
-  placesOf,
   policiesOf,
   restoreGroups,
   selectorOf,
   TargetLog,
+  topicPartitionsOf,
   unselectedQueueParts,
   weakeningsOf,
   withAddedPartitions,
@@ -121,7 +121,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   )
   const leftOut = [
     ...backup.damagedSnapshots.map((reason) => `${reason}. An earlier snapshot was used`),
-    ...backup.doubts,
+    ...backup.caveats,
     ...clockRemarks(options, backup, partitions, endingEarly),
     ...(isWhole ? [] : unselectedPartsOf(backup)),
     ...stored.flatMap(lostOffsetsOf),
@@ -168,8 +168,8 @@ async function checkSelection({ topics: patterns, onNotice }: RestoreOptions, ba
     const earlier = await lastSnapshotWith(backup, ({ name }) => isWanted(name))
     const way =
       earlier === undefined ? '' : `. For a deleted topic, give an earlier --until: ${isoTime(earlier.timeMs)} has it`
-    const doubts = backup.doubts.map((text) => `. ${text}`).join('')
-    throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}${way}${doubts}`)
+    const caveats = backup.caveats.map((text) => `. ${text}`).join('')
+    throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}${way}${caveats}`)
   }
   const earlier = topics.length === 0 ? await lastSnapshotWith(backup, () => true) : undefined
   if (earlier !== undefined) throw new ArchiveError(`${noTopicsText(snapshot, earlier)}. Nothing was changed`)
@@ -189,8 +189,8 @@ async function planSlices(
   existing: ReadonlyMap<string, DescribedTopic>,
 ): Promise<StoredPartition[]> {
   const planner = new SlicePlanner(archive)
-  const done = await endOffsets(target, placesOf(topics.flatMap(({ name }) => existing.get(name) ?? [])))
-  const doneOffsetOf = (place: TopicPartition) => done.get(partitionName(place)) ?? 0
+  const done = await endOffsets(target, topicPartitionsOf(topics.flatMap(({ name }) => existing.get(name) ?? [])))
+  const doneOffsetOf = (topicPartition: TopicPartition) => done.get(partitionName(topicPartition)) ?? 0
   const report = (doneBytes: number, totalBytes: number) => onProgress?.('verified', doneBytes, totalBytes)
   const stored =
     verifies || skipsDamaged === true
@@ -270,7 +270,7 @@ async function needsRestore(
   const remedy =
     'Restore only other topics or into another cluster, or delete it if its records are not needed. Nothing was changed'
   const isCopy = settings !== undefined && settings.state !== 'promoted'
-  if (isCopy || [...(await endOffsets(target, placesOf([existing]))).values()].some((end) => end > 0)) {
+  if (isCopy || [...(await endOffsets(target, topicPartitionsOf([existing]))).values()].some((end) => end > 0)) {
     throw new MirrorError(`Topic ${name} of the target has other data. ${remedy}`)
   }
   if (existing.partitionCount <= partitions.length) return true
@@ -329,7 +329,10 @@ async function createCopies(
     } else onNotice(`The restore of ${name} goes on`)
     return { name, partitionCount: partitions.length, settings }
   })
-  const emptyEnds = placesOf([...existing.values()]).map((place) => ({ ...place, endOffset: 0 }))
+  const emptyEnds = topicPartitionsOf([...existing.values()]).map((topicPartition) => ({
+    ...topicPartition,
+    endOffset: 0,
+  }))
   await closeTopics(target, wanted, existing, emptyEnds)
   return await ensureCopies(target, wanted, existing)
 }

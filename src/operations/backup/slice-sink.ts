@@ -64,30 +64,30 @@ export class SliceSink implements BatchSink {
   /** Bytes that were written. */
   storedBytes = 0
   readonly #archive: Archive
-  readonly #onDamaged: (place: TopicPartition, reason: string) => void
+  readonly #onDamaged: (topicPartition: TopicPartition, reason: string) => void
   readonly #streams = new Map<string, Stream>()
   /** Replaced streams with chunks in memory. They hold the last records before a mistake, which a restore may want most. */
   readonly #retired = new Set<Stream>()
   #draining: Promise<void> | undefined
 
   /** `onDamaged` is called when a partition begins a new generation, because its last slice cannot be continued. */
-  constructor(archive: Archive, onDamaged: (place: TopicPartition, reason: string) => void) {
+  constructor(archive: Archive, onDamaged: (topicPartition: TopicPartition, reason: string) => void) {
     this.#archive = archive
     this.#onDamaged = onDamaged
   }
 
-  streamOf(place: TopicPartition): Stream | undefined {
-    return this.#streams.get(partitionName(place))
+  streamOf(topicPartition: TopicPartition): Stream | undefined {
+    return this.#streams.get(partitionName(topicPartition))
   }
 
   /** Goes on after the partition's newest slices. `known` is its entry in the newest snapshot. */
   open(
-    place: TopicPartition,
+    topicPartition: TopicPartition,
     topicId: string,
     inventory: Inventory,
     known?: { generation: number; startOffset: Offset },
   ): void {
-    const all = inventory.of(topicId, place.partition)
+    const all = inventory.of(topicId, topicPartition.partition)
     const generation = all.reduce((newest, slice) => Math.max(newest, slice.generation), known?.generation ?? 0)
     const own = all.filter((slice) => slice.generation === generation)
     const startOffset = known?.generation === generation ? known.startOffset : 0
@@ -96,7 +96,7 @@ export class SliceSink implements BatchSink {
     if (chain.length === 0) chain = own.filter(({ endOffset }) => endOffset === startOffset).slice(-1)
     // Slices that are missing at the start leave nothing to continue.
     const isBroken = chain.length === 0 && (own.length > 0 || startOffset > 0)
-    const stream = emptyStream(topicId, place.partition, isBroken ? generation + 1 : generation)
+    const stream = emptyStream(topicId, topicPartition.partition, isBroken ? generation + 1 : generation)
     const lastSlice = chain.at(-1)
     if (lastSlice !== undefined) {
       const storedBytes = chain.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
@@ -104,13 +104,13 @@ export class SliceSink implements BatchSink {
       // The slice itself would keep its whole table in memory.
       Object.assign(stream, { storedBytes, lastSlice: { key: lastSlice.key, sizeBytes: lastSlice.sizeBytes } })
     }
-    this.#replace(place, stream)
+    this.#replace(topicPartition, stream)
   }
 
-  #replace(place: TopicPartition, stream: Stream): void {
-    const old = this.streamOf(place)
+  #replace(topicPartition: TopicPartition, stream: Stream): void {
+    const old = this.streamOf(topicPartition)
     if (old !== undefined && old.chunks.length > 0) this.#retired.add(old)
-    this.#streams.set(partitionName(place), stream)
+    this.#streams.set(partitionName(topicPartition), stream)
   }
 
   /** Forgets the partitions of all other topics, once their chunks are written. */
@@ -123,26 +123,30 @@ export class SliceSink implements BatchSink {
   }
 
   /** The partition is copied anew. */
-  beginGeneration(place: TopicPartition): void {
-    const { topicId, generation } = this.streamOf(place)!
-    this.#replace(place, emptyStream(topicId, place.partition, generation + 1))
+  beginGeneration(topicPartition: TopicPartition): void {
+    const { topicId, generation } = this.streamOf(topicPartition)!
+    this.#replace(topicPartition, emptyStream(topicId, topicPartition.partition, generation + 1))
   }
 
-  async locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+  async locate(topicPartitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
     const positions = new Map<string, SinkPosition | Error>()
-    await forEachBounded(places, maxConcurrentWrites, async (place) => {
-      const stream = this.streamOf(place)
+    await forEachBounded(topicPartitions, maxConcurrentWrites, async (topicPartition) => {
+      const stream = this.streamOf(topicPartition)
       if (stream === undefined) return
       const { startOffset, endOffset } = stream
       try {
-        positions.set(partitionName(place), { startOffset, endOffset, lastBatch: await this.#lastBatchOf(stream) })
+        positions.set(partitionName(topicPartition), {
+          startOffset,
+          endOffset,
+          lastBatch: await this.#lastBatchOf(stream),
+        })
       } catch (error) {
         if (!(error instanceof ObjectStoreError || error instanceof ArchiveError)) throw error
-        if (!(error instanceof DamagedObjectError)) return void positions.set(partitionName(place), error)
-        if (this.streamOf(place) !== stream) return
-        this.beginGeneration(place)
-        this.#onDamaged(place, error.message)
-        positions.set(partitionName(place), { startOffset: 0, endOffset: 0, lastBatch: undefined })
+        if (!(error instanceof DamagedObjectError)) return void positions.set(partitionName(topicPartition), error)
+        if (this.streamOf(topicPartition) !== stream) return
+        this.beginGeneration(topicPartition)
+        this.#onDamaged(topicPartition, error.message)
+        positions.set(partitionName(topicPartition), { startOffset: 0, endOffset: 0, lastBatch: undefined })
       }
     })
     return positions

@@ -19,8 +19,8 @@ import {
   type Snapshot,
   type SnapshotTopic,
 } from './format/index.ts'
-import { type PatientStore, patientStore } from './patient-store.ts'
 import { snapshotUntil } from './point-in-time.ts'
+import { type RetryingStore, retryingStore } from './retrying-store.ts'
 
 export interface BackupSelection {
   readonly store: ObjectStore
@@ -41,7 +41,7 @@ export interface StoredBackup {
   /** The reasons why newer snapshots were passed over. */
   readonly damagedSnapshots: readonly string[]
   /** Sentences that name what the backup does not know of the time `untilMs`. */
-  readonly doubts: readonly string[]
+  readonly caveats: readonly string[]
   /** Where a restore to `untilMs` ends a partition. */
   readonly cutOf: CutOf
 }
@@ -60,7 +60,7 @@ export interface StoredPartition extends NeededRange {
 /** Throws `ArchiveError`, and `UsageError` if the cluster is ambiguous. */
 export async function findBackup(selection: BackupSelection, timers: Pick<Timers, 'set'>): Promise<StoredBackup> {
   const { untilMs = Number.POSITIVE_INFINITY } = selection
-  const store = patientStore(selection.store, timers)
+  const store = retryingStore(selection.store, timers)
   const archive = new Archive(store, await clusterIdIn(store, selection.clusterId))
   const inventory = await archive.readInventory()
   const { snapshots } = inventory
@@ -78,12 +78,12 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
   const isSelected = (name: string) => selection.topics.length === 0 || matches(name)
   const planned = Number.isFinite(untilMs)
     ? await snapshotUntil(snapshot, { archive, inventory, untilMs, isSelected })
-    : { snapshot, doubts: [], cutOf: () => noCut }
+    : { snapshot, caveats: [], cutOf: () => noCut }
   const topics = planned.snapshot.topics.filter(({ name }) => isSelected(name))
   return { archive, inventory, ...planned, topics, damagedSnapshots }
 }
 
-async function clusterIdIn(store: PatientStore, clusterId: string | undefined): Promise<string> {
+async function clusterIdIn(store: RetryingStore, clusterId: string | undefined): Promise<string> {
   const finished: string[] = []
   let refusal: unknown
   for (const id of (await store.listTop()).filter((each) => /^[\w-]+$/.test(each))) {
@@ -151,7 +151,7 @@ export class SlicePlanner {
     ranges: readonly NeededRange[],
     options: {
       readonly cutOf: CutOf
-      readonly doneOffsetOf?: (place: TopicPartition) => Offset
+      readonly doneOffsetOf?: (topicPartition: TopicPartition) => Offset
       readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined
     },
   ): Promise<StoredPartition[]> {

@@ -68,7 +68,7 @@ async function verifyListed(
     ...backup.damagedSnapshots,
     ...planner.problemsOf(inventory, await planner.verify(inventory, rangesOf(topics), { cutOf })),
   ]
-  const leftOut = [...leftOutOf(snapshot), ...backup.doubts]
+  const leftOut = [...leftOutOf(snapshot), ...backup.caveats]
   const earlier = snapshot.topics.length === 0 ? await lastSnapshotWith(backup, () => true) : undefined
   // Only in format 1 can topics vanish without a confirmed deletion.
   if (earlier !== undefined) (snapshot.finishedMs === null ? newest : leftOut).push(noTopicsText(snapshot, earlier))

@@ -8,7 +8,7 @@ const blindLimitBytes = 2 ** 30
 /** A record's key and framing, at most, if it is alone in its batch. */
 const overheadBytes = 90
 /** A broker that is silent for this long keeps its last limit. */
-const patienceMs = 2000
+const deleteTimeoutMs = 2000
 
 /** Keeps a run from taking more than half of the space that any disk had free at its start. */
 export class DiskGuard {
@@ -48,13 +48,13 @@ export class DiskGuard {
     this.maxSentCount = Math.min(this.#givenCount, ...this.#maxCounts.values())
     if (!disks.some(({ roomBytes, reserveBytes }) => roomBytes < reserveBytes * 0.75)) return
     const cuts = positions.map(({ topic, partition, nextOffset }) => ({ topic, partition, beforeOffset: nextOffset }))
-    await within(this.#cluster.platform.timers, patienceMs, deleteRecords(this.#cluster, cuts))
+    await within(this.#cluster.platform.timers, deleteTimeoutMs, deleteRecords(this.#cluster, cuts))
   }
 
   /** Empty if the broker is away, too old, or refuses. */
   async #disksOf(brokerId: number): Promise<{ key: string; roomBytes: number; reserveBytes: number }[]> {
     const asking = describeLogDirs(this.#cluster, brokerId, []).catch(() => [])
-    const dirs = await within(this.#cluster.platform.timers, patienceMs, asking)
+    const dirs = await within(this.#cluster.platform.timers, deleteTimeoutMs, asking)
     return (dirs === 'overdue' ? [] : dirs).flatMap(({ path, freeBytes, isOffline }) => {
       if (freeBytes === null || isOffline) return []
       const key = `${brokerId}:${path}`

@@ -335,7 +335,7 @@ function slotOf({ stride, excusedMs }: Schedule, index: number): number {
 
 /** In the order of `partitions`. */
 async function endOffsets(cluster: Cluster, { topic, replyTopic = topic, partitions }: LoadSpec): Promise<number[]> {
-  const places = partitions.map((partition) => ({ topic: replyTopic, partition }))
-  const offsets = await listOffsets(cluster, places, latest)
-  return places.map((place) => offsets.get(partitionName(place))!)
+  const topicPartitions = partitions.map((partition) => ({ topic: replyTopic, partition }))
+  const offsets = await listOffsets(cluster, topicPartitions, latest)
+  return topicPartitions.map((topicPartition) => offsets.get(partitionName(topicPartition))!)
 }

@@ -30,8 +30,8 @@ export type ChunkResult =
 export interface BatchSink {
   /** True if it uses a chunk's memory after `append` has confirmed it. Otherwise the follower frees that memory. */
   readonly keepsBatches: boolean
-  /** By `placeName`. A partition that cannot be asked now has an error. */
-  locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
+  /** By `partitionLabel`. A partition that cannot be asked now has an error. */
+  locate(topicPartitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
   /** One result for each chunk. A partition has at most one chunk in flight. */
   append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]>
   /** The source has deleted the records below these offsets, none of which is beyond the sink's end. */

@@ -38,8 +38,8 @@ export function withTranslatedJobs(record: FetchedRecord, positions: PositionMap
 }
 
 /** A job whose record has expired gets an offset beyond the end. A retry knows a later record there by its timestamp. */
-function jobOffsetOf(place: TopicPartition, offset: Offset, positions: PositionMap): Offset {
-  const own = positions(place)
+function jobOffsetOf(topicPartition: TopicPartition, offset: Offset, positions: PositionMap): Offset {
+  const own = positions(topicPartition)
   if (own === undefined) return offset
   return own.translateRange({ firstOffset: offset, lastOffset: offset })[0]?.firstOffset ?? own.endOffset + offset
 }

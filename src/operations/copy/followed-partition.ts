@@ -2,7 +2,7 @@ import type { Offset } from '../../base/index.ts'
 import type { RawPartition, RawPosition } from '../../client/index.ts'
 import type { Chunk } from './batch-sink.ts'
 import { noBytes, wholeBatchesOf } from './raw-fetch.ts'
-import type { FollowedPlace, FollowedTopic, ResumePoint, Stop } from './resume-point.ts'
+import type { FollowedTopic, FollowedTopicPartition, ResumePoint, Stop } from './resume-point.ts'
 
 /** A partition's position from one `ResumePoint` on. A response that was asked for with an older cursor is dropped. */
 export interface Cursor {
@@ -15,7 +15,7 @@ export interface Cursor {
 }
 
 /** The state of one partition in a `Follower`, and the rules for its batches. It has no effects. */
-export class FollowedPartition implements FollowedPlace {
+export class FollowedPartition implements FollowedTopicPartition {
   readonly topic: string
   readonly partition: number
   of: FollowedTopic

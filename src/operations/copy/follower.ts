@@ -7,14 +7,14 @@ import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
-import { viewDoubt } from './view-doubt.ts'
+import { unconfirmedViewOf } from './view-confirmation.ts'
 
 export interface FollowerOptions {
   readonly source: Cluster
   readonly sink: BatchSink
-  readonly onStopped: (place: TopicPartition, stop: Stop) => void
+  readonly onStopped: (topicPartition: TopicPartition, stop: Stop) => void
   /** Records that the source deleted were passed over, because the topic allows it. `endOffset` is exclusive. */
-  readonly onSkipped?: (place: TopicPartition, fromOffset: Offset, endOffset: Offset) => void
+  readonly onSkipped?: (topicPartition: TopicPartition, fromOffset: Offset, endOffset: Offset) => void
 }
 
 type PartitionProgress = Readonly<
@@ -80,11 +80,11 @@ export class Follower {
   }
 
   /** Forgets the partition's position, and the reason why it has stopped. */
-  restart(place: TopicPartition): void {
-    const old = this.#partitions.get(partitionName(place))
+  restart(topicPartition: TopicPartition): void {
+    const old = this.#partitions.get(partitionName(topicPartition))
     if (old === undefined) return
     old.cursor = undefined
-    this.#partitions.set(partitionName(place), new FollowedPartition(old.of, old.partition))
+    this.#partitions.set(partitionName(topicPartition), new FollowedPartition(old.of, old.partition))
   }
 
   /** Copies while `work` runs. No chunk is in flight afterwards. Only one call is allowed. */
@@ -228,20 +228,20 @@ export class Follower {
   }
 
   /** A leader that is cut off seems to have lost records, so a partition stops only by a confirmed view. */
-  async #findPoints(places: readonly FollowedPartition[]): ReturnType<typeof findResumePoints> {
+  async #findPoints(topicPartitions: readonly FollowedPartition[]): ReturnType<typeof findResumePoints> {
     const { source, sink } = this.#options
-    const points = new Map(await findResumePoints(source, sink, places))
-    const stopped = places.filter((each) => {
+    const points = new Map(await findResumePoints(source, sink, topicPartitions))
+    const stopped = topicPartitions.filter((each) => {
       const point = points.get(partitionName(each))
       return point !== undefined && !(point instanceof Error) && 'cause' in point
     })
     if (stopped.length === 0) return points
     const epochs = stopped.map((each) => source.leaderEpochOf(each))
-    const doubt = await viewDoubt(source, [...new Set(stopped.map(({ topic }) => topic))])
+    const unconfirmed = await unconfirmedViewOf(source, [...new Set(stopped.map(({ topic }) => topic))])
     for (const [index, each] of stopped.entries()) {
-      if (doubt === undefined && source.leaderEpochOf(each) === epochs[index]) continue
+      if (unconfirmed === undefined && source.leaderEpochOf(each) === epochs[index]) continue
       const name = partitionName(each)
-      points.set(name, doubt ?? new RequestRefusedError(`Partition ${name}`, ErrorCode.FENCED_LEADER_EPOCH))
+      points.set(name, unconfirmed ?? new RequestRefusedError(`Partition ${name}`, ErrorCode.FENCED_LEADER_EPOCH))
     }
     return points
   }

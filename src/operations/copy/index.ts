@@ -29,7 +29,7 @@
  *
  * Invariants:
  * - A map keeps the order of positions, and points no further than the new log's end.
- * - A record is a finished job only if it is the copy of one. In doubt a job runs again.
+ * - A record is a finished job only if it is the copy of one. If that is unknown, a job runs again.
  * - A command names whatever it must leave out. docs/guarantees.md has what each procedure may repeat or lose.
  */
 export type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
@@ -104,10 +104,10 @@ export {
   mirrorKeys,
   mirrorSettingsOf,
   movedEndOf,
-  placesOf,
   setMirrorState,
   setTopicSettings,
   sourceIdOf,
+  topicPartitionsOf,
   weakeningsOf,
 } from './target-topics.ts'
-export { isInStepWithQuorum, viewDoubt } from './view-doubt.ts'
+export { isInStepWithQuorum, unconfirmedViewOf } from './view-confirmation.ts'

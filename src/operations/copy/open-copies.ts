@@ -6,7 +6,7 @@ import { endOffsets } from './quiet.ts'
 import { isScheduleTopic, markPaused, pausedKey } from './schedules.ts'
 import type { DescribedTopic } from './source-topics.ts'
 import { barrierAt, markerChunk, TargetLog } from './target-log.ts'
-import { mirrorKeys, mirrorSettingsOf, placesOf, setMirrorState, setTopicSettings } from './target-topics.ts'
+import { mirrorKeys, mirrorSettingsOf, setMirrorState, setTopicSettings, topicPartitionsOf } from './target-topics.ts'
 
 export interface Opened {
   readonly topics: readonly { readonly name: string; readonly endOffsets: readonly Offset[] }[]
@@ -30,11 +30,13 @@ export async function openCopies(
   const copies = all.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
   const writers = new Map(copies.map((topic) => [topic.name, closingWriterOf(mirrorSettingsOf(topic)!.source)]))
   const log = new TargetLog(target, (name) => ({ writer: writers.get(name)!, canDeleteRecords: false }))
-  const places = placesOf(copies)
+  const topicPartitions = topicPartitionsOf(copies)
   const settle = async (): Promise<ReadonlyMap<string, Offset>> => {
-    const ends = await endOffsets(target, places)
+    const ends = await endOffsets(target, topicPartitions)
     // A leader that confirms this has stopped taking a mirror's batches.
-    await log.appendOrThrow(places.map((place) => barrierAt(place, ends.get(partitionName(place))!)))
+    await log.appendOrThrow(
+      topicPartitions.map((topicPartition) => barrierAt(topicPartition, ends.get(partitionName(topicPartition))!)),
+    )
     return ends
   }
   await setMirrorState(target, [...writers.keys()], 'closing')
@@ -42,7 +44,7 @@ export async function openCopies(
   await renewOutdatedOffsets(target, new Set(writers.keys()), copiedEnds)
   const topics = copies.map((topic) => {
     const saved = mirrorSettingsOf(topic)!.promotedOffsets
-    const ends = placesOf([topic]).map((place) => copiedEnds.get(partitionName(place))!)
+    const ends = topicPartitionsOf([topic]).map((topicPartition) => copiedEnds.get(partitionName(topicPartition))!)
     return { name: topic.name, endOffsets: saved.length > 0 ? saved : ends }
   })
   const isPaused = (topic: DescribedTopic) =>
@@ -59,12 +61,12 @@ export async function openCopies(
     })
     return setTopicSettings(target, new Map(changes))
   }
-  const abortedTransactions = await openTransactions(target, places)
+  const abortedTransactions = await openTransactions(target, topicPartitions)
   if (abortedTransactions.length > 0) {
     await save('closing') // the markers move the ends
     await target.retrying(async () => {
       const ends = await settle()
-      const open = Map.groupBy(await openTransactions(target, places), partitionName)
+      const open = Map.groupBy(await openTransactions(target, topicPartitions), partitionName)
       await log.appendOrThrow([...open].map(([name, own]) => markerChunk('abort', own, ends.get(name)!)))
     })
   }

@@ -28,21 +28,22 @@ export class PartitionWriter {
   /** Appends the batches that the log lacks, so that it ends at `endOffset`. After a retry a socket may still hold them. */
   async append(batches: Buffer, endOffset: Offset): Promise<'sent-once' | 'retried'> {
     const { topic, partition, startOffset, gaps } = this.#partition
-    const place = { topic, partition }
+    const topicPartition = { topic, partition }
     const acknowledged = this.endOffset
     let isUnknown = false
     let attempts = 0
     await this.#target.retrying(async () => {
       attempts++
-      if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(partitionName(place))!
+      if (isUnknown)
+        this.endOffset = (await endOffsets(this.#target, [topicPartition])).get(partitionName(topicPartition))!
       if (this.endOffset < acknowledged)
-        throw new MirrorError(`${partitionName(place)} has lost restored records. Run this again`)
+        throw new MirrorError(`${partitionName(topicPartition)} has lost restored records. Run this again`)
       if (this.endOffset >= endOffset) return
       const view = new BatchView(batches)
       const nextOffset = Math.max(this.endOffset, startOffset)
       let from = 0
       while (from < batches.length && view.moveTo(batches, from).lastOffset < nextOffset) from += view.sizeBytes
-      const chunk = { ...place, fromOffset: this.endOffset, endOffset, batches: batches.subarray(from) }
+      const chunk = { ...topicPartition, fromOffset: this.endOffset, endOffset, batches: batches.subarray(from) }
       isUnknown = true
       // A lost slice may have held the markers of transactions.
       const followsDeletion = gaps.some((gap) => gap.firstOffset === this.endOffset)

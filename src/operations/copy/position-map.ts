@@ -7,12 +7,12 @@ export interface OffsetRange {
 }
 
 /** Gives the new positions for those that groups, jobs and dead letters hold. Undefined for a partition that was not copied. */
-export type PositionMap = (place: TopicPartition) => PartitionPositions | undefined
+export type PositionMap = (topicPartition: TopicPartition) => PartitionPositions | undefined
 
 /** The map of a copy that keeps offsets. It ends at `endOf`, because new records will get the offsets from there on. */
-export function sameOffsets(endOf: (place: TopicPartition) => Offset | undefined): PositionMap {
-  return (place) => {
-    const endOffset = endOf(place)
+export function sameOffsets(endOf: (topicPartition: TopicPartition) => Offset | undefined): PositionMap {
+  return (topicPartition) => {
+    const endOffset = endOf(topicPartition)
     return endOffset === undefined ? undefined : new PartitionPositions(endOffset)
   }
 }

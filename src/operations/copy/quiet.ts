@@ -11,16 +11,16 @@ const pollMs = 100
 /** The end offsets of partitions, by `partitionName`. */
 export async function endOffsets(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   isolationLevel: 0 | 1 = 0,
 ): Promise<ReadonlyMap<string, Offset>> {
   return await cluster.retrying(async () => {
-    const answers = await probeOffsets(cluster, places, latest, isolationLevel)
+    const answers = await probeOffsets(cluster, topicPartitions, latest, isolationLevel)
     const ends = new Map<string, Offset>()
-    for (const place of places) {
-      const answer = answers.get(partitionName(place)) ?? (await cluster.unknownTopic(place.topic))
+    for (const topicPartition of topicPartitions) {
+      const answer = answers.get(partitionName(topicPartition)) ?? (await cluster.unknownTopic(topicPartition.topic))
       if (typeof answer !== 'number') throw answer
-      ends.set(partitionName(place), answer)
+      ends.set(partitionName(topicPartition), answer)
     }
     return ends
   })
@@ -29,25 +29,29 @@ export async function endOffsets(
 /** Like `endOffsets`. A topic with a partition that cannot be asked has a reason in `failures`, and no ends. */
 export async function reachableEndOffsets(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
 ): Promise<{ ends: ReadonlyMap<string, Offset>; failures: ReadonlyMap<string, string> }> {
   let answers: Awaited<ReturnType<typeof probeOffsets>> | undefined
   try {
     await cluster.retrying(async () => {
-      answers = await probeOffsets(cluster, places, latest, 0)
+      answers = await probeOffsets(cluster, topicPartitions, latest, 0)
       for (const answer of answers.values()) if (isTransient(answer)) throw answer
     })
   } catch (error) {
     if (answers === undefined || !isTransient(error)) throw error
   }
   const [ends, failures] = [new Map<string, Offset>(), new Map<string, string>()]
-  for (const place of places) {
-    const answer = answers!.get(partitionName(place))
-    if (typeof answer === 'number') ends.set(partitionName(place), answer)
+  for (const topicPartition of topicPartitions) {
+    const answer = answers!.get(partitionName(topicPartition))
+    if (typeof answer === 'number') ends.set(partitionName(topicPartition), answer)
     else
-      failures.set(place.topic, answer === undefined ? `${partitionName(place)} is gone` : connectionFaultText(answer))
+      failures.set(
+        topicPartition.topic,
+        answer === undefined ? `${partitionName(topicPartition)} is gone` : connectionFaultText(answer),
+      )
   }
-  for (const place of places) if (failures.has(place.topic)) ends.delete(partitionName(place))
+  for (const topicPartition of topicPartitions)
+    if (failures.has(topicPartition.topic)) ends.delete(partitionName(topicPartition))
   return { ends, failures }
 }
 
@@ -64,16 +68,16 @@ export function firstDifference(
  */
 export async function waitUntilQuiet(
   cluster: Cluster,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   findLiveGroup: () => Promise<string | undefined>,
   onBusy: (reason: string) => void,
 ): Promise<ReadonlyMap<string, Offset>> {
   const { clock, timers } = cluster.platform
-  let ends = await endOffsets(cluster, places)
+  let ends = await endOffsets(cluster, topicPartitions)
   let movedMs = clock.monotonic()
   for (;;) {
     await pause(timers, pollMs, { keepsAlive: true })
-    const now = await endOffsets(cluster, places)
+    const now = await endOffsets(cluster, topicPartitions)
     const written = firstDifference(ends, now)
     if (written !== undefined) {
       ends = now
@@ -81,14 +85,14 @@ export async function waitUntilQuiet(
       onBusy(`${written} is still being written`)
     }
     if (clock.monotonic() - movedMs < quietMs) continue
-    const open = firstDifference(ends, await endOffsets(cluster, places, 1))
+    const open = firstDifference(ends, await endOffsets(cluster, topicPartitions, 1))
     const reading = await findLiveGroup()
     if (open !== undefined) onBusy(`${open} has an open transaction`)
     else if (reading !== undefined) onBusy(reading)
     else {
       // A leader that has been replaced is quiet too.
-      await cluster.confirmView([...new Set(places.map(({ topic }) => topic))])
-      if (firstDifference(ends, await endOffsets(cluster, places)) === undefined) return ends
+      await cluster.confirmView([...new Set(topicPartitions.map(({ topic }) => topic))])
+      if (firstDifference(ends, await endOffsets(cluster, topicPartitions)) === undefined) return ends
     }
   }
 }

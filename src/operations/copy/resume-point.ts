@@ -39,7 +39,7 @@ export interface FollowedTopic {
   readonly skipsDeleted: boolean
 }
 
-export interface FollowedPlace extends TopicPartition {
+export interface FollowedTopicPartition extends TopicPartition {
   readonly of: FollowedTopic
 }
 
@@ -68,24 +68,24 @@ const maxConcurrentComparisons = 32
 export async function findResumePoints(
   source: Cluster,
   sink: Pick<BatchSink, 'locate'>,
-  places: readonly FollowedPlace[],
+  topicPartitions: readonly FollowedTopicPartition[],
 ): Promise<ReadonlyMap<string, ResumePoint | Stop | Error>> {
   // The sink first: the source's end is then never below a position that was copied from it.
-  const positions = await sink.locate(places)
-  const starts = await probeOffsets(source, places, earliest, 0)
-  const ends = await probeOffsets(source, places, latest, 0)
-  const firstsSince = await offsetsSince(source, places)
+  const positions = await sink.locate(topicPartitions)
+  const starts = await probeOffsets(source, topicPartitions, earliest, 0)
+  const ends = await probeOffsets(source, topicPartitions, latest, 0)
+  const firstsSince = await offsetsSince(source, topicPartitions)
   const found = new Map<string, ResumePoint | Stop | Error>()
-  await forEachBounded(places, maxConcurrentComparisons, async (place) => {
-    const name = partitionName(place)
+  await forEachBounded(topicPartitions, maxConcurrentComparisons, async (topicPartition) => {
+    const name = partitionName(topicPartition)
     try {
       const [position, start, end] = [known(positions, name), known(starts, name), known(ends, name)]
       if (position.endOffset > 0) {
-        const sureEnd = position.endOffset > end ? await confirmedEndOffset(source, place) : end
-        found.set(name, await resume(source, place, position, start, sureEnd))
+        const sureEnd = position.endOffset > end ? await confirmedEndOffset(source, topicPartition) : end
+        found.set(name, await resume(source, topicPartition, position, start, sureEnd))
         return
       }
-      const since = place.of.sinceMs === undefined ? start : known(firstsSince, name)
+      const since = topicPartition.of.sinceMs === undefined ? start : known(firstsSince, name)
       const fetchOffset = since < 0 ? end : Math.max(start, since)
       found.set(name, { sink: position, fetchOffset, lastEpoch: -1, startOffset: fetchOffset, sourceEndOffset: end })
     } catch (error) {
@@ -123,9 +123,12 @@ async function confirmedEndOffset(source: Cluster, { topic, partition }: TopicPa
   return known(await probeOffsets(source, [{ topic, partition }], latest, 0), name)
 }
 
-async function offsetsSince(source: Cluster, places: readonly FollowedPlace[]): Promise<Map<string, OffsetAnswer>> {
+async function offsetsSince(
+  source: Cluster,
+  topicPartitions: readonly FollowedTopicPartition[],
+): Promise<Map<string, OffsetAnswer>> {
   const answers = new Map<string, OffsetAnswer>()
-  for (const [sinceMs, own] of Map.groupBy(places, ({ of }) => of.sinceMs)) {
+  for (const [sinceMs, own] of Map.groupBy(topicPartitions, ({ of }) => of.sinceMs)) {
     if (sinceMs === undefined) continue
     for (const [name, answer] of await probeOffsets(source, own, BigInt(sinceMs), 0)) answers.set(name, answer)
   }
@@ -134,7 +137,7 @@ async function offsetsSince(source: Cluster, places: readonly FollowedPlace[]): 
 
 async function resume(
   source: Cluster,
-  place: FollowedPlace,
+  topicPartition: FollowedTopicPartition,
   sink: SinkPosition,
   sourceStartOffset: Offset,
   sourceEndOffset: Offset,
@@ -143,17 +146,21 @@ async function resume(
   if (endOffset > sourceEndOffset) {
     return { cause: 'diverged', reason: `The copy ends at offset ${endOffset}, but the source at ${sourceEndOffset}` }
   }
-  if (endOffset < sourceStartOffset && !place.of.skipsDeleted) {
+  if (endOffset < sourceStartOffset && !topicPartition.of.skipsDeleted) {
     const reason = `The source deleted offsets ${endOffset} to ${sourceStartOffset - 1} before they were copied`
     return { cause: 'overtaken', reason }
   }
   const fetchOffset = Math.max(endOffset, sourceStartOffset)
   const point = { sink, fetchOffset, lastEpoch: -1, startOffset: sourceStartOffset, sourceEndOffset }
   if (lastBatch === undefined || endOffset <= sourceStartOffset) return point
-  const theirs = await batchAt(source, { ...place, topicId: place.of.topicId, fetchOffset: endOffset - 1 })
+  const theirs = await batchAt(source, {
+    ...topicPartition,
+    topicId: topicPartition.of.topicId,
+    fetchOffset: endOffset - 1,
+  })
   if (theirs === undefined) return point
   const [copy, original] = [new BatchView(lastBatch), new BatchView(theirs)]
-  if (!isSameBatch(copy, original, place.of.isCompacted)) {
+  if (!isSameBatch(copy, original, topicPartition.of.isCompacted)) {
     return { cause: 'diverged', reason: `The copy and the source have different records at offset ${endOffset - 1}` }
   }
   return original.baseOffset < endOffset ? { ...point, lastEpoch: original.leaderEpoch } : point

@@ -35,8 +35,8 @@ export async function restoreGroups(
   onLeftOut: (text: string) => void,
   { adopts = false } = {},
 ): Promise<CopiedGroups> {
-  const map = sameOffsets((place) => ends.get(partitionName(place)))
-  const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
+  const map = sameOffsets((topicPartition) => ends.get(partitionName(topicPartition)))
+  const isRestored = (topicPartition: TopicPartition) => ends.has(partitionName(topicPartition))
   const consumers = saved.groups.filter(({ commits }) => commits.some(isRestored))
   const shared = saved.shareGroups.filter(({ positions }) => positions.some(isRestored))
   const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, map)

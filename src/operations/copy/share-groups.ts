@@ -69,8 +69,11 @@ export function withAddedPartitions(
   const known = new Set(positions.map((each) => partitionName(each)))
   const added = [...new Set(positions.map(({ topic }) => topic))]
     .flatMap((topic) => Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })))
-    .filter((place) => !known.has(partitionName(place)))
-  return { groupId, positions: [...positions, ...added.map((place) => ({ ...place, startOffset: 0, states: [] }))] }
+    .filter((topicPartition) => !known.has(partitionName(topicPartition)))
+  return {
+    groupId,
+    positions: [...positions, ...added.map((topicPartition) => ({ ...topicPartition, startOffset: 0, states: [] }))],
+  }
 }
 
 function inexactText(groupId: string, cluster: string): string {

@@ -37,8 +37,8 @@ export class ShareStates {
   }
 
   /** Null if the user may not. It reads in the stored leader epoch, which fences nobody and changes nothing. */
-  read(groupId: string, place: TopicPartition): Promise<StoredState | null> {
-    return this.#ask(groupId, place, async (coordinator, request, only) => {
+  read(groupId: string, topicPartition: TopicPartition): Promise<StoredState | null> {
+    return this.#ask(groupId, topicPartition, async (coordinator, request, only) => {
       const summarize = async () =>
         only(await coordinator.call(apis.ReadShareGroupStateSummary, request({ leaderEpoch: -1 })))
       const summary = await summarize()
@@ -63,23 +63,23 @@ export class ShareStates {
   /** Adds the states to a start offset that was just set. Returns false if the user may not. */
   async write(
     groupId: string,
-    { startOffset, states, ...place }: TopicPartition & StoredState,
+    { startOffset, states, ...topicPartition }: TopicPartition & StoredState,
     fence: WriteFence = noFence,
   ): Promise<boolean> {
     const deliveryCompleteCount = states
       .filter(({ deliveryState }) => finishedStates.includes(deliveryState))
       .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
-    const written = await this.#ask(groupId, place, async (coordinator, request, only) => {
+    const written = await this.#ask(groupId, topicPartition, async (coordinator, request, only) => {
       // Every leader has this epoch or a later one, so none is fenced.
       let leaderEpoch = 0
       let response = await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch }))
       if (isFenced(response)) {
-        leaderEpoch = await this.#leaderEpochOf(place)
+        leaderEpoch = await this.#leaderEpochOf(topicPartition)
         response = await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch }))
       }
       const { stateEpoch } = only(response)
       const state = { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: states }
-      const mirrorFence = await fence([place.topic])
+      const mirrorFence = await fence([topicPartition.topic])
       return only(await coordinator.call(apis.WriteShareGroupState, { ...request(state), mirrorFence }))
     })
     return written !== null

@@ -47,14 +47,14 @@ export class TargetLog implements BatchSink {
     this.#topicOf = topicOf
   }
 
-  async locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+  async locate(topicPartitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
     const cluster = this.#cluster
     cluster.forgetTopics()
-    await cluster.refresh([...new Set(places.map(({ topic }) => topic))])
-    const starts = await probeOffsets(cluster, places, earliest, 0)
-    const ends = await probeOffsets(cluster, places, latest, 0)
+    await cluster.refresh([...new Set(topicPartitions.map(({ topic }) => topic))])
+    const starts = await probeOffsets(cluster, topicPartitions, earliest, 0)
+    const ends = await probeOffsets(cluster, topicPartitions, latest, 0)
     const positions = new Map<string, SinkPosition | Error>()
-    await forEachBounded(places, maxConcurrentFetches, async ({ topic, partition }) => {
+    await forEachBounded(topicPartitions, maxConcurrentFetches, async ({ topic, partition }) => {
       const name = partitionName({ topic, partition })
       const [startOffset, endOffset] = [starts.get(name), ends.get(name)]
       try {
@@ -184,8 +184,8 @@ function failure(error: unknown): ChunkResult {
 }
 
 /** A chunk without batches or a gap. The leader confirms it once all records below `endOffset` are committed. */
-export function barrierAt(place: TopicPartition, endOffset: Offset): Chunk {
-  return { ...place, fromOffset: endOffset, endOffset, batches: noBytes, followsDeletion: false }
+export function barrierAt(topicPartition: TopicPartition, endOffset: Offset): Chunk {
+  return { ...topicPartition, fromOffset: endOffset, endOffset, batches: noBytes, followsDeletion: false }
 }
 
 /** A chunk that ends the open transactions of one partition. */

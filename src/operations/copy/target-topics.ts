@@ -65,7 +65,9 @@ export function sourceIdOf(clusterId: string, { topicId }: { readonly topicId: s
   return `${clusterId}/${topicId}`
 }
 
-export function placesOf(topics: readonly Pick<DescribedTopic, 'name' | 'partitionCount'>[]): TopicPartition[] {
+export function topicPartitionsOf(
+  topics: readonly Pick<DescribedTopic, 'name' | 'partitionCount'>[],
+): TopicPartition[] {
   return topics.flatMap(({ name: topic, partitionCount }) =>
     Array.from({ length: partitionCount }, (_, partition) => ({ topic, partition })),
   )

@@ -20,7 +20,6 @@ import {
   movedEndOf,
   type PositionMap,
   pauseSchedules,
-  placesOf,
   policiesOf,
   readGroups,
   readShareGroups,
@@ -29,6 +28,7 @@ import {
   ShareGroupCopier,
   selectorOf,
   tombstoneLifeMsOf,
+  topicPartitionsOf,
   translatedCommits,
   waitUntilQuiet,
 } from '../copy/index.ts'
@@ -91,7 +91,7 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
       ['None of these topics was promoted from the cluster of --to', ...namesakes.map(findingText)].join('\n'),
     )
   const names = new Set(pairs.map(({ name }) => name))
-  const places = placesOf(pairs.map((pair) => pair.target!))
+  const topicPartitions = topicPartitionsOf(pairs.map((pair) => pair.target!))
   await pauseSchedules(
     source,
     pairs.map((pair) => pair.source),
@@ -105,7 +105,12 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   // An interruption or a conflict leaves them paused.
   for (const name of paused)
     onNotice(`This cluster delivers no more records of ${name}. If you stay, run here: ${resumeCommand(name)}`)
-  const ends = await waitUntilQuiet(target, places, new LiveGroups(target, names, ignoredGroups).reason, onBusy)
+  const ends = await waitUntilQuiet(
+    target,
+    topicPartitions,
+    new LiveGroups(target, names, ignoredGroups).reason,
+    onBusy,
+  )
   const leftOut = new Set([
     'Settings, ACLs, quotas and users that were changed since the promotion are not copied back',
     ...namesakes.map(findingText),
@@ -118,35 +123,41 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   const reading = await new LiveGroups(source, names, ignoredGroups).reason()
   if (reading !== undefined)
     throw new MirrorError(`${reading} in the cluster of --to: stop them, or use --ignore-group`)
-  const [here, there] = [await rangesIn(target, places), await rangesIn(source, places)]
+  const [here, there] = [await rangesIn(target, topicPartitions), await rangesIn(source, topicPartitions)]
   const returns = pairs.flatMap((pair) =>
-    placesOf([pair.target!]).map((place) => {
-      const promoted = movedEndOf(pair.settings!, place.partition)
-      const deleted = deletedText(pair, place, promoted, here(place), there(place))
+    topicPartitionsOf([pair.target!]).map((topicPartition) => {
+      const promoted = movedEndOf(pair.settings!, topicPartition.partition)
+      const deleted = deletedText(pair, topicPartition, promoted, here(topicPartition), there(topicPartition))
       if (deleted !== undefined) onLeftOut(deleted)
       return new PartitionReturn(
-        place,
+        topicPartition,
         promoted,
-        { ...fromOffset(here(place), promoted), end: ends.get(partitionName(place))!, topic: pair.target! },
-        { ...fromOffset(there(place), promoted), topic: pair.source },
+        {
+          ...fromOffset(here(topicPartition), promoted),
+          end: ends.get(partitionName(topicPartition))!,
+          topic: pair.target!,
+        },
+        { ...fromOffset(there(topicPartition), promoted), topic: pair.source },
       )
     }),
   )
   // All comparisons first, so that a conflict changes nothing.
   await forEachBounded(returns, maxConcurrentPartitions, (each) => each.compare(keepsLate))
-  for (const { place, kept } of returns.filter((each) => each.kept.count > 0)) {
+  for (const { topicPartition, kept } of returns.filter((each) => each.kept.count > 0)) {
     onLeftOut(
-      `${partitionName(place)} keeps ${counted(kept.count, 'late record')} in the former cluster. A consumer group that has read newer records here skips them`,
+      `${partitionName(topicPartition)} keeps ${counted(kept.count, 'late record')} in the former cluster. A consumer group that has read newer records here skips them`,
     )
   }
-  const byPlace = new Map(returns.map((each) => [partitionName(each.place), each.positions]))
-  const positions: PositionMap = (place) => byPlace.get(partitionName(place))
-  const jobPositions: PositionMap = (place) => {
-    if (!names.has(place.topic)) onLeftOut(unmappedLettersText(place.topic))
-    return positions(place)
+  const byTurn = new Map(returns.map((each) => [partitionName(each.topicPartition), each.positions]))
+  const positions: PositionMap = (topicPartition) => byTurn.get(partitionName(topicPartition))
+  const jobPositions: PositionMap = (topicPartition) => {
+    if (!names.has(topicPartition.topic)) onLeftOut(unmappedLettersText(topicPartition.topic))
+    return positions(topicPartition)
   }
   await writeAll(returns, jobPositions, onProgress)
-  const withHoles = new Set(returns.flatMap(({ place, differsFrom }) => (differsFrom === null ? [] : place.topic)))
+  const withHoles = new Set(
+    returns.flatMap(({ topicPartition, differsFrom }) => (differsFrom === null ? [] : topicPartition.topic)),
+  )
   for (const pair of pairs.filter(({ name }) => withHoles.has(name))) {
     if (mayLackTombstones(pair, target.platform.clock.now())) onLeftOut(lostTombstonesText(pair))
   }
@@ -164,12 +175,16 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   if (leftAlone.length > 0) throw new MirrorError(`Group ${leftAlone[0]} has members in the cluster of --to: stop them`)
   const { topics: selected } = await describeTopics(target, isSelected)
   // With the partitions that were added meanwhile.
-  const latestEnds = await endOffsets(target, placesOf(selected.filter(({ name }) => names.has(name))))
+  const latestEnds = await endOffsets(target, topicPartitionsOf(selected.filter(({ name }) => names.has(name))))
   const written = firstDifference(latestEnds, ends)
   if (written !== undefined)
     throw new MirrorError(`${written} was written meanwhile. Stop its producer, and run this again`)
   return {
-    partitions: returns.map(({ place, records, differsFrom }) => ({ ...place, records, differsFrom })),
+    partitions: returns.map(({ topicPartition, records, differsFrom }) => ({
+      ...topicPartition,
+      records,
+      differsFrom,
+    })),
     groups: [...groups.map(({ groupId }) => groupId), ...copied],
     otherTopics: selected.map(({ name }) => name).filter((name) => !names.has(name)),
     pausedTopics: pairs.filter((pair) => isScheduleTopic(pair.source)).map(({ name }) => name),
@@ -192,14 +207,14 @@ async function writeAll(
     if (await each.holdsDeadLetters()) letters.add(each)
   })
   const others = returns.filter((each) => !letters.has(each))
-  await write(others.filter(({ place }) => place.topic === schemasTopic))
-  await write(others.filter(({ place }) => place.topic !== schemasTopic))
+  await write(others.filter(({ topicPartition }) => topicPartition.topic === schemasTopic))
+  await write(others.filter(({ topicPartition }) => topicPartition.topic !== schemasTopic))
   await write([...letters], positions)
 }
 
 /** Names the records that the target has deleted, if that makes the clusters differ. */
-function deletedText(pair: TopicPair, place: TopicPartition, promoted: Offset, here: Range, there: Range) {
-  const name = partitionName(place)
+function deletedText(pair: TopicPair, topicPartition: TopicPartition, promoted: Offset, here: Range, there: Range) {
+  const name = partitionName(topicPartition)
   if (here.from > promoted)
     return `This cluster has deleted the offsets ${promoted} to ${here.from - 1} of ${name}, so they are not copied back`
   // Retention deletes the old records of other topics in the source too.

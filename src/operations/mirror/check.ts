@@ -9,11 +9,11 @@ import {
   copySelectorOf,
   isScheduleTopic,
   listAllGroups,
-  placesOf,
   reachableEndOffsets,
   readGroupSettings,
   readGroups,
   readShareGroups,
+  topicPartitionsOf,
 } from '../copy/index.ts'
 import { conflictOf } from './conflicts.ts'
 import { type Finding, isProblem, namesText, problem, unlessDenied, warning } from './finding.ts'
@@ -34,7 +34,7 @@ const targetOperations = ['create', 'read', 'write', 'delete', 'alter', 'alterCo
 
 export async function checkMove(clusters: Clusters, patterns: readonly string[]): Promise<MoveCheck> {
   const { source, target } = clusters
-  const doubts = await viewFindings({ source, target })
+  const viewWarnings = await viewFindings({ source, target })
   const found = await pairTopics(source, target, copySelectorOf(patterns), 'skip-denied')
   const topics = [...found.pairs.map(({ name }) => name), ...found.denied.keys()].sort()
   const unfit =
@@ -47,14 +47,14 @@ export async function checkMove(clusters: Clusters, patterns: readonly string[])
         )
       : await versionProblem(target)
   if (unfit !== undefined) return { topics, findings: [unfit] }
-  const { failures } = await reachableEndOffsets(source, placesOf(found.pairs.map((pair) => pair.source)))
+  const { failures } = await reachableEndOffsets(source, topicPartitionsOf(found.pairs.map((pair) => pair.source)))
   const pairs = found.pairs.filter(({ name }) => !failures.has(name))
   const unmatched = (patterns.length === 0 ? ['*'] : patterns).filter(
     (pattern) => !topics.some(copySelectorOf([pattern])),
   )
   const schedules = pairs.filter((pair) => isScheduleTopic(pair.source)).map(({ name }) => name)
   const findings = [
-    ...doubts,
+    ...viewWarnings,
     ...unmatched.map((pattern) =>
       problem(
         'topic',

@@ -1,4 +1,4 @@
-import { endOffsets, findResumePoints, mirrorKeys, placesOf, TargetLog } from '../copy/index.ts'
+import { endOffsets, findResumePoints, mirrorKeys, TargetLog, topicPartitionsOf } from '../copy/index.ts'
 import { type Finding, isProblem, problem } from './finding.ts'
 import { lostStateFindings } from './lost-state.ts'
 import { type Clusters, followedTopicOf, type TopicPair } from './plan.ts'
@@ -35,8 +35,8 @@ export async function conflictOf(options: ConflictOptions, pair: TopicPair): Pro
       )
     )
   }
-  const places = placesOf([copy])
-  if ([...(await endOffsets(target, places)).values()].every((end) => end === 0)) return undefined
+  const topicPartitions = topicPartitionsOf([copy])
+  if ([...(await endOffsets(target, topicPartitions)).values()].every((end) => end === 0)) return undefined
   if (adopts !== true) {
     return (
       (await lostState()) ??
@@ -51,12 +51,12 @@ export async function conflictOf(options: ConflictOptions, pair: TopicPair): Pro
     const found = await findResumePoints(
       source,
       new TargetLog(target, () => undefined),
-      places.map((place) => ({ ...place, of })),
+      topicPartitions.map((topicPartition) => ({ ...topicPartition, of })),
     )
     for (const point of found.values()) if (point instanceof Error) throw point
     return found
   })
-  for (const [place, point] of points)
-    if ('reason' in point) return conflict(`${place} cannot be adopted. ${point.reason}`)
+  for (const [topicPartition, point] of points)
+    if ('reason' in point) return conflict(`${topicPartition} cannot be adopted. ${point.reason}`)
   return undefined
 }

@@ -23,8 +23,8 @@ import {
   mirrorKeys,
   mirrorSettingsOf,
   movedEndOf,
-  placesOf,
   setTopicSettings,
+  topicPartitionsOf,
 } from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, problem, refuseProblems, warning } from './finding.ts'
@@ -68,8 +68,8 @@ export async function finishMove(
   refuseProblems(findings)
   const skipped = new Set(findings.map(({ subject }) => subject))
   const pairs = all.filter(({ name }) => !skipped.has(name))
-  const places = placesOf(pairs.map((pair) => pair.source))
-  const theirs = await rangesIn(source, placesOf(all.map((pair) => pair.source)))
+  const topicPartitions = topicPartitionsOf(pairs.map((pair) => pair.source))
+  const theirs = await rangesIn(source, topicPartitionsOf(all.map((pair) => pair.source)))
   for (const { effect, remedy, subject } of [...findings]) {
     const pair = all.find(({ name }) => name === subject)
     if (pair !== undefined && hasUncopiedRecords(pair, theirs)) {
@@ -116,14 +116,19 @@ export async function finishMove(
   findings.push(...(await unprovenCopyFindings(clusters, [...lateByPair.keys()], patterns, 'read')))
   refuseProblems(findings)
   const ends = new Map<string, readonly Offset[]>([
-    ...pairs.map((pair) => [pair.name, placesOf([pair.source]).map((place) => theirs(place).end)] as const),
+    ...pairs.map(
+      (pair) =>
+        [pair.name, topicPartitionsOf([pair.source]).map((topicPartition) => theirs(topicPartition).end)] as const,
+    ),
     ...storedEndsOf(orphans.filter(({ name }) => !skipped.has(name))),
   ])
   await markFinished(target, ends, true)
   await forEachBounded(late, maxConcurrentPartitions, (each) => each.append())
   await source.confirmView()
-  const now = await endOffsets(source, places)
-  const written = places.find((place) => now.get(partitionName(place)) !== theirs(place).end)
+  const now = await endOffsets(source, topicPartitions)
+  const written = topicPartitions.find(
+    (topicPartition) => now.get(partitionName(topicPartition)) !== theirs(topicPartition).end,
+  )
   if (written !== undefined)
     throw new MirrorError(
       `${partitionName(written)} is still being written in the source. Move its producer, and run this again`,
@@ -160,11 +165,11 @@ export async function forceFinish(
   const ends = storedEndsOf(copies.filter((topic) => obstacleOf(topic) === undefined))
   if (source !== undefined) {
     const originals = theirs!.topics.filter(({ name }) => ends.has(name))
-    const rangeOf = await rangesIn(source, placesOf(originals))
+    const rangeOf = await rangesIn(source, topicPartitionsOf(originals))
     for (const topic of originals)
       ends.set(
         topic.name,
-        placesOf([topic]).map((place) => rangeOf(place).end),
+        topicPartitionsOf([topic]).map((topicPartition) => rangeOf(topicPartition).end),
       )
   }
   await markFinished(target, ends)
@@ -176,11 +181,13 @@ const forcing = (name: string): string => `run this command for ${name} alone wi
 /** For a topic that is skipped. One that came from elsewhere has nothing to do with its namesake. */
 function hasUncopiedRecords(
   { source, settings, sourceId }: TopicPair,
-  theirs: (place: TopicPartition) => Range,
+  theirs: (topicPartition: TopicPartition) => Range,
 ): boolean {
   if (settings !== undefined && settings.source !== sourceId) return false
-  return placesOf([source]).some(
-    (place) => theirs(place).end > Math.max(theirs(place).from, settings?.promotedOffsets[place.partition] ?? 0),
+  return topicPartitionsOf([source]).some(
+    (topicPartition) =>
+      theirs(topicPartition).end >
+      Math.max(theirs(topicPartition).from, settings?.promotedOffsets[topicPartition.partition] ?? 0),
   )
 }
 
@@ -240,15 +247,19 @@ function obstacleOf(topic: DescribedTopic): Finding | undefined {
 async function findLate(
   { source, target }: Clusters,
   pairs: readonly TopicPair[],
-  theirs: (place: TopicPartition) => Range,
+  theirs: (topicPartition: TopicPartition) => Range,
   findings: Finding[],
 ): Promise<LateRecords[]> {
-  const ours = await rangesIn(target, placesOf(pairs.map((pair) => pair.target!)))
-  const stableEnds = await endOffsets(source, placesOf(pairs.map((pair) => pair.source)), 1)
+  const ours = await rangesIn(target, topicPartitionsOf(pairs.map((pair) => pair.target!)))
+  const stableEnds = await endOffsets(source, topicPartitionsOf(pairs.map((pair) => pair.source)), 1)
   const late: LateRecords[] = []
   for (const pair of pairs) {
-    for (const place of placesOf([pair.source])) {
-      const [name, range, movedEnd] = [partitionName(place), theirs(place), movedEndOf(pair.settings!, place.partition)]
+    for (const topicPartition of topicPartitionsOf([pair.source])) {
+      const [name, range, movedEnd] = [
+        partitionName(topicPartition),
+        theirs(topicPartition),
+        movedEndOf(pair.settings!, topicPartition.partition),
+      ]
       if (range.end <= movedEnd) continue
       if (range.from > movedEnd) {
         findings.push(
@@ -260,7 +271,7 @@ async function findLate(
           ),
         )
       }
-      if (place.partition >= pair.target!.partitionCount) {
+      if (topicPartition.partition >= pair.target!.partitionCount) {
         findings.push(
           problem(
             'topic',
@@ -279,19 +290,23 @@ async function findLate(
           ),
         )
       } else {
-        const since = fromOffset(ours(place), pair.settings!.promotedOffsets[place.partition] ?? 0)
-        late.push(new LateRecords(pair, place, fromOffset(range, movedEnd), since))
+        const since = fromOffset(ours(topicPartition), pair.settings!.promotedOffsets[topicPartition.partition] ?? 0)
+        late.push(new LateRecords(pair, topicPartition, fromOffset(range, movedEnd), since))
       }
     }
   }
   await forEachBounded(late, maxConcurrentPartitions, (each) => each.compare())
-  for (const { place, superseded } of late.filter((each) => each.superseded > 0)) {
-    const effect = `${partitionName(place)} is compacted, and has newer values here for ${counted(superseded, 'late record')}, so those are not appended`
-    findings.push(warning('producer', place.topic, effect, 'If you need the older values, read them in the source'))
+  for (const { topicPartition, superseded } of late.filter((each) => each.superseded > 0)) {
+    const effect = `${partitionName(topicPartition)} is compacted, and has newer values here for ${counted(superseded, 'late record')}, so those are not appended`
+    findings.push(
+      warning('producer', topicPartition.topic, effect, 'If you need the older values, read them in the source'),
+    )
   }
-  for (const { place, returned } of late.filter((each) => each.returned > 0)) {
-    const effect = `Not appended to ${partitionName(place)}: ${counted(returned, 'late record')} with the keys and values of its own first records since the promotion`
-    findings.push(warning('producer', place.topic, effect, 'Unless `mirror back` wrote them, produce them again'))
+  for (const { topicPartition, returned } of late.filter((each) => each.returned > 0)) {
+    const effect = `Not appended to ${partitionName(topicPartition)}: ${counted(returned, 'late record')} with the keys and values of its own first records since the promotion`
+    findings.push(
+      warning('producer', topicPartition.topic, effect, 'Unless `mirror back` wrote them, produce them again'),
+    )
   }
   return late.filter(({ count, superseded, returned }) => count + superseded + returned > 0)
 }
@@ -300,7 +315,7 @@ function storedEndsOf(topics: readonly DescribedTopic[]): Map<string, readonly O
   return new Map(
     topics.map((topic) => [
       topic.name,
-      placesOf([topic]).map(({ partition }) => movedEndOf(mirrorSettingsOf(topic)!, partition)),
+      topicPartitionsOf([topic]).map(({ partition }) => movedEndOf(mirrorSettingsOf(topic)!, partition)),
     ]),
   )
 }

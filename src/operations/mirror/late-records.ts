@@ -16,7 +16,7 @@ const originHeader = 'mirror-source-offset'
  */
 export class LateRecords {
   readonly pair: TopicPair
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   /** Records of a compacted topic whose key has a newer record in the target. They would bring back an old value. */
   superseded = 0
   /** With LogAppendTime: records that repeat the target's first ones in order, as those of `copyBack` do. */
@@ -27,9 +27,9 @@ export class LateRecords {
   readonly #missing = new Set<number>()
 
   /** `theirs` holds the late records, and `ours` the target's records since the promotion. */
-  constructor(pair: TopicPair, place: TopicPartition, theirs: Range, ours: Range) {
+  constructor(pair: TopicPair, topicPartition: TopicPartition, theirs: Range, ours: Range) {
     this.pair = pair
-    this.place = place
+    this.topicPartition = topicPartition
     this.#theirs = theirs
     this.#ours = ours
   }
@@ -43,7 +43,7 @@ export class LateRecords {
     const byContent = new Map<string, number[]>()
     const byKey = new Map<string, { offset: number; timestamp: number }[]>()
     let oldestMs = Number.POSITIVE_INFINITY
-    for await (const record of recordsIn(this.place, this.#theirs)) {
+    for await (const record of recordsIn(this.topicPartition, this.#theirs)) {
       const { offset, timestamp, key } = record
       this.#missing.add(offset)
       add(byContent, this.#identityOf(this.#toAppend(record)), offset)
@@ -53,7 +53,7 @@ export class LateRecords {
     if (this.count === 0) return
     if (this.#hasAppendTime && this.pair.settings!.finishedOffsets.length === 0) await this.#skipReturned()
     const outdated = new Set<number>()
-    for await (const record of recordsIn(this.place, await this.#oursSince(oldestMs))) {
+    for await (const record of recordsIn(this.topicPartition, await this.#oursSince(oldestMs))) {
       const original = byContent.get(this.#identityOf(record))?.shift()
       if (original !== undefined) this.#missing.delete(original)
       for (const { offset, timestamp } of isCompacted ? (byKey.get(digestOf([record.key])) ?? []) : []) {
@@ -65,17 +65,17 @@ export class LateRecords {
 
   async append(): Promise<void> {
     const writer = await writerOf(this.#ours.cluster, this.pair.target!)
-    for await (const record of recordsIn(this.place, this.#theirs)) {
-      if (this.#missing.has(record.offset)) writer.add(this.#toAppend(record), this.place.partition)
+    for await (const record of recordsIn(this.topicPartition, this.#theirs)) {
+      if (this.#missing.has(record.offset)) writer.add(this.#toAppend(record), this.topicPartition.partition)
       if (writer.pendingBytes >= flushBytes) await flush(writer)
     }
     await flush(writer)
   }
 
   async #skipReturned(): Promise<void> {
-    const ours = recordsIn(this.place, this.#ours)
+    const ours = recordsIn(this.topicPartition, this.#ours)
     let own: FetchedRecord | undefined
-    for await (const record of recordsIn(this.place, this.#theirs)) {
+    for await (const record of recordsIn(this.topicPartition, this.#theirs)) {
       own ??= (await ours.next()).value
       if (own === undefined || own.timestamp > record.timestamp || !hasSameContent(own, record)) continue
       own = undefined
@@ -90,8 +90,8 @@ export class LateRecords {
 
   async #oursSince(timestampMs: number): Promise<Range> {
     if (this.#hasAppendTime || timestampMs < 0) return this.#ours
-    const first = (await listOffsets(this.#ours.cluster, [this.place], BigInt(timestampMs))).get(
-      partitionName(this.place),
+    const first = (await listOffsets(this.#ours.cluster, [this.topicPartition], BigInt(timestampMs))).get(
+      partitionName(this.topicPartition),
     )!
     return fromOffset(this.#ours, first < 0 ? this.#ours.end : first)
   }

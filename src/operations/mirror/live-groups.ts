@@ -95,8 +95,8 @@ async function readTools(cluster: Cluster, moved: ReadonlySet<string>) {
 async function assignedTopicsOf(cluster: Cluster, groupId: string): Promise<string[] | undefined> {
   try {
     const { members, state } = await describeMembership(cluster, groupId)
-    const places = members.flatMap((member) => [...member.partitions, ...(member.targetPartitions ?? [])])
-    return state === 'Assigning' ? undefined : places.map(({ topic }) => topic)
+    const topicPartitions = members.flatMap((member) => [...member.partitions, ...(member.targetPartitions ?? [])])
+    return state === 'Assigning' ? undefined : topicPartitions.map(({ topic }) => topic)
   } catch (error) {
     // The group reads a topic that this user may not describe, and maybe others.
     if (isPermissionFault(error)) return undefined

@@ -1,6 +1,6 @@
 /** Finds copies whose `mirror.*` settings another tool has deleted, and works out those settings from the records. */
 import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../base/index.ts'
-import { hasSameContent, mirrorKeys, placesOf } from '../copy/index.ts'
+import { hasSameContent, mirrorKeys, topicPartitionsOf } from '../copy/index.ts'
 import { type Finding, problem, unlessDenied, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 import { firstRecordIn, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
@@ -88,46 +88,51 @@ export async function sharedHistories(
 ): Promise<Map<string, SharedHistory[]>> {
   const histories = new Map(pairs.map(({ name }) => [name, [] as SharedHistory[]]))
   if (pairs.length === 0) return histories
-  const places = placesOf(
+  const topicPartitions = topicPartitionsOf(
     pairs.map((pair) => (pair.source.partitionCount < pair.target!.partitionCount ? pair.source : pair.target!)),
   )
   const promotedOffsets = new Map(pairs.map(({ name, settings }) => [name, settings?.promotedOffsets]))
-  const [theirs, ours] = [await rangesIn(source, places), await rangesIn(target, places)]
-  await forEachBounded(places, maxConcurrentPartitions, async (place) => {
-    const history = await sharedHistoryOf(place, theirs(place), ours(place))
-    const promoted = promotedOffsets.get(place.topic)?.[place.partition] ?? 0
+  const [theirs, ours] = [await rangesIn(source, topicPartitions), await rangesIn(target, topicPartitions)]
+  await forEachBounded(topicPartitions, maxConcurrentPartitions, async (topicPartition) => {
+    const history = await sharedHistoryOf(topicPartition, theirs(topicPartition), ours(topicPartition))
+    const promoted = promotedOffsets.get(topicPartition.topic)?.[topicPartition.partition] ?? 0
     // Compaction may have left no common record, and after the way back the later ones have different offsets.
-    const mayAgree = history.endOffset < promoted && promoted <= Math.min(theirs(place).end, ours(place).end)
+    const mayAgree =
+      history.endOffset < promoted && promoted <= Math.min(theirs(topicPartition).end, ours(topicPartition).end)
     const below = (range: Range) => ({ ...range, end: promoted })
-    const agrees = mayAgree && !(await sharedHistoryOf(place, below(theirs(place)), below(ours(place)))).differs
-    histories.get(place.topic)![place.partition] = agrees ? { ...history, endOffset: promoted } : history
+    const agrees =
+      mayAgree &&
+      !(await sharedHistoryOf(topicPartition, below(theirs(topicPartition)), below(ours(topicPartition)))).differs
+    histories.get(topicPartition.topic)![topicPartition.partition] = agrees
+      ? { ...history, endOffset: promoted }
+      : history
   })
   return histories
 }
 
-/** A binary search. In doubt the end is too low: `copyBack` then reports a conflict, where a high one would skip records. */
-async function sharedHistoryOf(place: TopicPartition, theirs: Range, ours: Range): Promise<SharedHistory> {
+/** A binary search. If it cannot tell, the end is too low: `copyBack` then reports a conflict, where a high one would skip records. */
+async function sharedHistoryOf(topicPartition: TopicPartition, theirs: Range, ours: Range): Promise<SharedHistory> {
   const end = Math.min(theirs.end, ours.end)
   let low = Math.min(end, Math.max(theirs.from, ours.from))
   let [isShared, differs] = [false, false]
   // The last offset comes first, since it usually settles the search.
   for (let [high, from] = [end, end - 1]; low < high; from = Math.floor((low + high) / 2)) {
-    const found = await compareFirst(place, { ...theirs, from, end: high }, { ...ours, from, end: high })
+    const found = await compareFirst(topicPartition, { ...theirs, from, end: high }, { ...ours, from, end: high })
     isShared ||= found?.isSame === true
     differs ||= found?.isSame === false
     if (found?.isSame === true) low = found.offset + 1
     else high = from
   }
   // Markers and compacted records may follow the last common record.
-  const endOffset = differs ? low : ((await firstRecordIn(place, { ...ours, from: low, end }))?.offset ?? end)
+  const endOffset = differs ? low : ((await firstRecordIn(topicPartition, { ...ours, from: low, end }))?.offset ?? end)
   return { isShared, differs, endOffset, hasOwnRecords: ours.end > endOffset }
 }
 
 /** Compares the records at the first offset that has one in both ranges. */
-async function compareFirst(place: TopicPartition, theirs: Range, ours: Range) {
+async function compareFirst(topicPartition: TopicPartition, theirs: Range, ours: Range) {
   for (let { from } = ours; ; ) {
-    const own = await firstRecordIn(place, { ...ours, from })
-    const other = own && (await firstRecordIn(place, { ...theirs, from: own.offset }))
+    const own = await firstRecordIn(topicPartition, { ...ours, from })
+    const other = own && (await firstRecordIn(topicPartition, { ...theirs, from: own.offset }))
     if (own === undefined || other === undefined) return undefined
     from = other.offset
     if (from === own.offset)

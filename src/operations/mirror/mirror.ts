@@ -23,12 +23,12 @@ import {
   mirrorSettingsOf,
   Notices,
   pausedKey,
-  placesOf,
   policiesOf,
   promotionFence,
   setTopicSettings,
   TargetLog,
-  viewDoubt,
+  topicPartitionsOf,
+  unconfirmedViewOf,
 } from '../copy/index.ts'
 import { adviceFor } from './advice.ts'
 import { conflictOf } from './conflicts.ts'
@@ -96,10 +96,14 @@ export class Mirror {
 
   /** Checks both clusters before it changes anything, then creates the missing topics. */
   static async open(options: MirrorOptions): Promise<Mirror> {
-    const [doubt] = await Promise.all([viewDoubt(options.source, null), options.target.tryConfirmView([])])
+    const [unconfirmed] = await Promise.all([
+      unconfirmedViewOf(options.source, null),
+      options.target.tryConfirmView([]),
+    ])
     const mirror = new Mirror(options, await checkTarget(options.target))
-    if (doubt !== undefined) mirror.notify(`${doubt.message}. Only topics, partitions and records are copied for now`)
-    await mirror.#syncTopics({ isStart: true, copiesSettings: doubt === undefined })
+    if (unconfirmed !== undefined)
+      mirror.notify(`${unconfirmed.message}. Only topics, partitions and records are copied for now`)
+    await mirror.#syncTopics({ isStart: true, copiesSettings: unconfirmed === undefined })
     return mirror
   }
 
@@ -121,10 +125,14 @@ export class Mirror {
     this.follower = new Follower({
       source,
       sink: log,
-      onStopped: (place, stop) =>
-        this.#notices.once(`${partitionName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
-      onSkipped: (place, fromOffset, endOffset) =>
-        options.onNotice(`${partitionName(place)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`),
+      onStopped: (topicPartition, stop) =>
+        this.#notices.once(
+          `${partitionName(topicPartition)} has stopped. ${stop.reason}. ${adviceFor(topicPartition, stop)}`,
+        ),
+      onSkipped: (topicPartition, fromOffset, endOffset) =>
+        options.onNotice(
+          `${partitionName(topicPartition)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`,
+        ),
     })
   }
 
@@ -155,7 +163,10 @@ export class Mirror {
   get blockedPartitions(): readonly TopicPartition[] {
     const lost = this.pairs.some(isFollowing) ? [] : this.#orphans
     const countOf = (name: string) => this.#pairs.get(name)?.source.partitionCount ?? 1
-    return placesOf([...[...this.#blocked.keys()].map((name) => ({ name, partitionCount: countOf(name) })), ...lost])
+    return topicPartitionsOf([
+      ...[...this.#blocked.keys()].map((name) => ({ name, partitionCount: countOf(name) })),
+      ...lost,
+    ])
   }
 
   /** The numbers of problems that need an operator, by kind. */
@@ -204,10 +215,10 @@ export class Mirror {
   async #syncChangedTopics(described: Described): Promise<{ view: SourceView; hasCopiedSettings: boolean }> {
     const { source, target } = this.#options
     const { clock } = target.platform
-    const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
+    const [unconfirmed] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
     const layout = await layoutOf(source, target, this.#isSelected)
     let view: SourceView = 'confirmed'
-    if (doubt !== undefined) view = (await isInStepWithQuorum(source)) ? 'in-step' : 'unconfirmed'
+    if (unconfirmed !== undefined) view = (await isInStepWithQuorum(source)) ? 'in-step' : 'unconfirmed'
 
     const copiesSettings = copiedWith[view].settings
     const areSettingsDue = clock.monotonic() - described.settingsMs >= settingsIntervalMs(this.#pairs.size)
@@ -217,7 +228,7 @@ export class Mirror {
     if (!copiesSettings) {
       // The settings are due as soon as the source can be trusted again.
       described.settingsMs = Number.NEGATIVE_INFINITY
-      throw doubt
+      throw unconfirmed
     }
     if (isDue) {
       described.settingsMs = clock.monotonic()
@@ -265,7 +276,11 @@ export class Mirror {
   async copyGroups(groups: SourceGroups, depth: 'offsets' | 'settings' | 'final'): Promise<CopiedGroups> {
     if (groups.topics.size === 0) return { copied: [], leftAlone: [] }
     const ends = new Map(this.follower.partitions.map((each) => [partitionName(each), each.copiedOffset]))
-    const result = await this.#groups.copy(groups, (place) => ends.get(partitionName(place)), depth === 'final')
+    const result = await this.#groups.copy(
+      groups,
+      (topicPartition) => ends.get(partitionName(topicPartition)),
+      depth === 'final',
+    )
     const ids = this.#options.topics.length === 0 ? undefined : new Set([...result.copied, ...result.leftAlone])
     if (depth !== 'offsets') await this.#groups.copySettings(ids)
     return result

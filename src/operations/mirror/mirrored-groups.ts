@@ -67,7 +67,7 @@ export class MirroredGroups {
   /** `isFinal` writes also the offsets that seem unchanged, since another mirror may have written older ones. */
   async copy(
     groups: SourceGroups,
-    endOf: (place: TopicPartition) => Offset | undefined,
+    endOf: (topicPartition: TopicPartition) => Offset | undefined,
     isFinal: boolean,
   ): Promise<CopiedGroups> {
     const { ledger, notices } = this.#options

@@ -26,7 +26,7 @@ interface Side extends Range {
 
 /** The records that one partition of the target got since its promotion, and the offsets that they get in the source. */
 export class PartitionReturn {
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   readonly positions: PartitionPositions
   /** The records that only the source has. */
   readonly kept: KeptRecords
@@ -38,14 +38,14 @@ export class PartitionReturn {
   readonly #removedHere: Removals
   #nextOffset: Offset
 
-  constructor(place: TopicPartition, promotedOffset: Offset, target: Side, source: Side) {
-    this.place = place
+  constructor(topicPartition: TopicPartition, promotedOffset: Offset, target: Side, source: Side) {
+    this.topicPartition = topicPartition
     this.positions = new PartitionPositions(promotedOffset)
     this.kept = new KeptRecords(policiesOf(source.topic.effective).isCompacted)
     this.#promotedOffset = promotedOffset
     this.#target = target
     this.#source = source
-    this.#removedHere = new Removals(place, target, promotedOffset)
+    this.#removedHere = new Removals(topicPartition, target, promotedOffset)
     this.#nextOffset = target.from
   }
 
@@ -59,11 +59,11 @@ export class PartitionReturn {
    */
   async compare(keepsLate: boolean): Promise<void> {
     const here = this.#removedHere
-    const there = new Removals(this.place, this.#source, this.#promotedOffset)
+    const there = new Removals(this.topicPartition, this.#source, this.#promotedOffset)
     const ours = this.#recordsFrom(this.#target.from)
     const next = async () => here.onRead((await ours.next()).value)
     let record: FetchedRecord | undefined
-    for await (const theirs of recordsIn(this.place, this.#source)) {
+    for await (const theirs of recordsIn(this.topicPartition, this.#source)) {
       there.onRead(theirs)
       record ??= await next()
       const needsTime = (keepsLate || here.hasHoles || there.hasHoles) && !theirs.hasLogAppendTime
@@ -81,7 +81,7 @@ export class PartitionReturn {
       }
       this.positions.addForeign(theirs.offset)
       if (await here.explains(theirs, record, there)) continue
-      if (!keepsLate || this.place.topic === schemasTopic) throw this.#conflictAt(theirs.offset)
+      if (!keepsLate || this.topicPartition.topic === schemasTopic) throw this.#conflictAt(theirs.offset)
       this.kept.add(theirs)
     }
   }
@@ -89,7 +89,7 @@ export class PartitionReturn {
   /** Leaves out a declared job that has a later record. The source would work out a time of its own, and append it. */
   async *#recordsFrom(from: Offset): AsyncGenerator<FetchedRecord, undefined> {
     const isSchedule = isScheduleTopic(this.#target.topic)
-    for await (const record of recordsIn(this.place, { ...this.#target, from })) {
+    for await (const record of recordsIn(this.topicPartition, { ...this.#target, from })) {
       const has = (name: string) => headerOf(record, name) !== undefined
       const lacksTime =
         isSchedule && has(scheduleHeaders.repeat) && !has(scheduleHeaders.at) && !has(scheduleHeaders.after)
@@ -99,17 +99,17 @@ export class PartitionReturn {
 
   #conflictAt(offset: Offset): MirrorError {
     const remedy =
-      this.place.topic === schemasTopic
+      this.topicPartition.topic === schemasTopic
         ? 'Their schema ids may collide, so name only the other topics'
         : "--keep-late puts this cluster's records after it"
-    const where = `${partitionName(this.place)} has a record at offset ${offset} in the cluster of --to`
+    const where = `${partitionName(this.topicPartition)} has a record at offset ${offset} in the cluster of --to`
     return new MirrorError(`${where} that this cluster lacks. Both were written after the promotion. ${remedy}`)
   }
 
   /** A dead-letter topic may have any name, so a setting or its next record decides. */
   async holdsDeadLetters(): Promise<boolean> {
     if (isTrue(this.#target.topic.effective.get('errors.deadletterqueue.group.enable'))) return true
-    const next = await firstRecordIn(this.place, { ...this.#target, from: this.#nextOffset })
+    const next = await firstRecordIn(this.topicPartition, { ...this.#target, from: this.#nextOffset })
     return next !== undefined && namesJobs(next)
   }
 
@@ -124,7 +124,7 @@ export class PartitionReturn {
       if (isSchemaStore(topic.own)) await this.#appendSchema(record, offset)
       else {
         producer ??= await writerOf(cluster, topic)
-        producer.add(record, this.place.partition)
+        producer.add(record, this.topicPartition.partition)
       }
       this.#note(own, offset++)
       if (producer === undefined || producer.pendingBytes < flushBytes) continue
@@ -141,12 +141,12 @@ export class PartitionReturn {
   async #appendSchema({ timestamp, key, value, headers }: FetchedRecord, offset: Offset): Promise<void> {
     const { cluster } = this.#source
     const batch = buildBatch({ records: [{ timestamp, key, value, headers }] })
-    const { ok } = await cluster.retrying(() => appendIfEndsAt(cluster, this.place, offset, batch))
+    const { ok } = await cluster.retrying(() => appendIfEndsAt(cluster, this.topicPartition, offset, batch))
     if (!ok) throw this.#otherProducer()
   }
 
   #otherProducer(): MirrorError {
-    return new MirrorError(`Another producer writes to ${partitionName(this.place)} in the cluster of --to`)
+    return new MirrorError(`Another producer writes to ${partitionName(this.topicPartition)} in the cluster of --to`)
   }
 
   #note({ offset }: FetchedRecord, sourceOffset: Offset): void {
@@ -164,7 +164,7 @@ function isCopyOf(own: FetchedRecord, copy: FetchedRecord): boolean {
 
 /** Tells whether retention or compaction in one cluster explains that it lacks a record of the other. */
 class Removals {
-  readonly #place: TopicPartition
+  readonly #topicPartition: TopicPartition
   readonly #side: Side
   #nextOffset: Offset
   /** Offsets without a record since the last match. Each can explain one record. */
@@ -173,8 +173,8 @@ class Removals {
   #hasExpired: boolean
   #lastOfKeys: Map<string, Pick<FetchedRecord, 'offset' | 'timestamp'>> | undefined
 
-  constructor(place: TopicPartition, side: Side, promotedOffset: Offset) {
-    this.#place = place
+  constructor(topicPartition: TopicPartition, side: Side, promotedOffset: Offset) {
+    this.#topicPartition = topicPartition
     this.#side = side
     this.#nextOffset = promotedOffset
     this.#hasExpired = side.from > promotedOffset
@@ -218,7 +218,7 @@ class Removals {
     const digestOf = ({ key }: FetchedRecord) => hash('sha256', key ?? '', 'base64')
     if (this.#lastOfKeys === undefined) {
       this.#lastOfKeys = new Map()
-      for await (const each of recordsIn(this.#place, this.#side))
+      for await (const each of recordsIn(this.#topicPartition, this.#side))
         this.#lastOfKeys.set(digestOf(each), { offset: each.offset, timestamp: each.timestamp })
     }
     return this.#lastOfKeys.get(digestOf(record))

@@ -94,8 +94,10 @@ export async function pairTopics(
 /** Turns to the newest broker of each cluster, for a report. Returns a warning for a cluster whose view may be old. */
 export async function viewFindings(clusters: Clusters): Promise<Finding[]> {
   const asking = (['source', 'target'] as const).map(async (side) => {
-    const doubt = await clusters[side].tryConfirmView()
-    return doubt === undefined ? [] : warning('cluster', side, doubt.message, 'Check the network, and run this again')
+    const unconfirmed = await clusters[side].tryConfirmView()
+    return unconfirmed === undefined
+      ? []
+      : warning('cluster', side, unconfirmed.message, 'Check the network, and run this again')
   })
   return (await Promise.all(asking)).flat()
 }

@@ -36,10 +36,10 @@ import {
   openCopies,
   pausedKey,
   pauseSchedules,
-  placesOf,
   resumeCommand,
   selectorOf,
   setMirrorState,
+  topicPartitionsOf,
   waitUntilQuiet,
 } from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
@@ -112,7 +112,7 @@ async function copyRest(
   const layout = checkedLayoutOf(mirror)
   const pairs = mirror.pairs.filter(isFollowing)
   if (pairs.length === 0) return { copied: [], leftAlone: [] }
-  const places = placesOf(pairs.map((pair) => pair.source))
+  const topicPartitions = topicPartitionsOf(pairs.map((pair) => pair.source))
   const isUnchanged = async () => {
     await mirror.sync()
     return checkedLayoutOf(mirror) === layout
@@ -120,7 +120,7 @@ async function copyRest(
   const requireWhole = async () => {
     if (skipsDeleted !== true) refuseProblems(await expiredCopyFindings({ source, target }, pairs))
   }
-  await mirror.follower.catchUp(await endOffsets(source, places))
+  await mirror.follower.catchUp(await endOffsets(source, topicPartitions))
   await requireWhole()
   // The target holds back only the members of groups that it knows.
   await mirror.copyGroups(await mirror.readGroups(), 'settings')
@@ -141,7 +141,7 @@ async function copyRest(
     )
   }
   const live = new LiveGroups(source, new Set(names), ignoredGroups)
-  const ends = await waitUntilQuiet(source, places, live.reason, wait)
+  const ends = await waitUntilQuiet(source, topicPartitions, live.reason, wait)
   if (!(await isUnchanged())) return undefined
   await mirror.follower.catchUp(ends)
   const groups = await mirror.readGroups(true)
@@ -155,7 +155,7 @@ async function copyRest(
   const copied = await mirror.copyGroups(groups, 'final')
   if (!(await isUnchanged()) || (await live.reason()) !== undefined) return undefined
   await requireWhole()
-  return firstDifference(ends, await endOffsets(source, places)) === undefined ? copied : undefined
+  return firstDifference(ends, await endOffsets(source, topicPartitions)) === undefined ? copied : undefined
 }
 
 /** The source's topics that are being copied, with their partitions. Throws if a selected topic cannot be copied. */
@@ -175,8 +175,8 @@ export async function copyOnce(mirror: Mirror, clusters: Clusters): Promise<Prom
     await mirror.sync()
     // Before the ends, so that the output of each consumed record is copied too.
     const read = await mirror.readGroups()
-    const places = placesOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))
-    await mirror.follower.catchUp(await endOffsets(clusters.source, places))
+    const topicPartitions = topicPartitionsOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))
+    await mirror.follower.catchUp(await endOffsets(clusters.source, topicPartitions))
     return await mirror.copyGroups(read, 'settings')
   })
   const findings = await leftOutOf(mirror, clusters)

@@ -27,10 +27,17 @@ export interface Range {
 /** Returns a look-up of the whole range of each of the partitions. */
 export async function rangesIn(
   cluster: Cluster,
-  places: readonly TopicPartition[],
-): Promise<(place: TopicPartition) => Range> {
-  const [starts, ends] = [await listOffsets(cluster, places, earliest), await endOffsets(cluster, places)]
-  return (place) => ({ cluster, from: starts.get(partitionName(place))!, end: ends.get(partitionName(place))! })
+  topicPartitions: readonly TopicPartition[],
+): Promise<(topicPartition: TopicPartition) => Range> {
+  const [starts, ends] = [
+    await listOffsets(cluster, topicPartitions, earliest),
+    await endOffsets(cluster, topicPartitions),
+  ]
+  return (topicPartition) => ({
+    cluster,
+    from: starts.get(partitionName(topicPartition))!,
+    end: ends.get(partitionName(topicPartition))!,
+  })
 }
 
 export function fromOffset(range: Range, offset: Offset): Range {
@@ -59,30 +66,30 @@ export async function flush(writer: TopicWriter): Promise<void> {
 }
 
 /** The first record of the range, committed or not. */
-export async function firstRecordIn(place: TopicPartition, range: Range): Promise<FetchedRecord | undefined> {
-  return (await recordsIn(place, range, 0, 4096).next()).value
+export async function firstRecordIn(topicPartition: TopicPartition, range: Range): Promise<FetchedRecord | undefined> {
+  return (await recordsIn(topicPartition, range, 0, 4096).next()).value
 }
 
 /** By default only the committed records. */
 export async function* recordsIn(
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   { cluster, from, end }: Range,
   isolationLevel: 0 | 1 = 1,
   maxBytes = 1 << 20,
 ): AsyncGenerator<FetchedRecord, undefined> {
   const readLimits = { maxWaitMs: 100, maxBytes, partitionMaxBytes: maxBytes, isolationLevel }
-  const name = partitionName(place)
+  const name = partitionName(topicPartition)
   for (let fetchOffset = from; fetchOffset < end; ) {
     const batches = await cluster.retrying(async () => {
-      const leader = await cluster.leaderOf(place.topic, place.partition)
-      const position = { ...place, fetchOffset, currentLeaderEpoch: cluster.leaderEpochOf(place) }
+      const leader = await cluster.leaderOf(topicPartition.topic, topicPartition.partition)
+      const position = { ...topicPartition, fetchOffset, currentLeaderEpoch: cluster.leaderEpochOf(topicPartition) }
       const fetched = (await fetchRaw(leader, [position], readLimits)).get(name)
       expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
-      const found = [...batchesOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)]
+      const found = [...batchesOf(fetched!.records ?? noBytes, topicPartition, fetched!.abortedTransactions)]
       if ((found.at(-1)?.batch.lastOffset ?? -1) >= fetchOffset) return found
       throw new RequestRefusedError(`Fetch of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE, 'A transaction is open')
     })
-    for (const { records } of slicesOf(batches, place))
+    for (const { records } of slicesOf(batches, topicPartition))
       for (const record of records) if (record.offset >= fetchOffset && record.offset < end) yield record
     fetchOffset = batches.at(-1)!.batch.lastOffset + 1
   }

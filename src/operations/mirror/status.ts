@@ -8,10 +8,10 @@ import {
   endOffsets,
   findResumePoints,
   movedEndOf,
-  placesOf,
   readGroups,
   readShareGroups,
   TargetLog,
+  topicPartitionsOf,
 } from '../copy/index.ts'
 import { adviceFor } from './advice.ts'
 import { conflictOf } from './conflicts.ts'
@@ -58,7 +58,7 @@ export async function mirrorStatus(
   target: Cluster,
   patterns: readonly string[],
 ): Promise<MirrorStatus> {
-  const doubts = await viewFindings({ source, target })
+  const viewWarnings = await viewFindings({ source, target })
   const { pairs, orphans, unselected } = await pairTopics(source, target, copySelectorOf(patterns))
   await checkReadable(
     source,
@@ -67,13 +67,16 @@ export async function mirrorStatus(
   )
   const followed = pairs.filter(isFollowing).flatMap((pair) => {
     const of = followedTopicOf(pair, {})
-    return placesOf([of]).map((place) => ({ ...place, of }))
+    return topicPartitionsOf([of]).map((topicPartition) => ({ ...topicPartition, of }))
   })
   const points = await findResumePoints(source, new TargetLog(target, () => undefined), followed)
-  const sourceEnds = await endOffsets(source, placesOf(pairs.map((pair) => pair.source)))
+  const sourceEnds = await endOffsets(source, topicPartitionsOf(pairs.map((pair) => pair.source)))
   const clusters = { source, target }
   const reachable = pairs.filter(
-    (pair) => !placesOf([pair.source]).some((place) => points.get(partitionName(place)) instanceof Error),
+    (pair) =>
+      !topicPartitionsOf([pair.source]).some(
+        (topicPartition) => points.get(partitionName(topicPartition)) instanceof Error,
+      ),
   )
   const states = [
     ...(await readableStateFindings(clusters, pairs)),
@@ -87,15 +90,18 @@ export async function mirrorStatus(
     const add = (effect: string, remedy: string) => problems.push(problem('topic', name, effect, remedy))
     if (relation === 'closing') add(`The promotion of ${name} is unfinished`, 'Run `mirror promote` again')
     let lag = 0
-    for (const place of placesOf([topic])) {
-      const point = points.get(partitionName(place))
-      let copied: Offset = settings?.promotedOffsets.length ? movedEndOf(settings, place.partition) : 0
+    for (const topicPartition of topicPartitionsOf([topic])) {
+      const point = points.get(partitionName(topicPartition))
+      let copied: Offset = settings?.promotedOffsets.length ? movedEndOf(settings, topicPartition.partition) : 0
       if (point instanceof Error)
-        add(`${partitionName(place)}: ${connectionFaultText(point)}`, 'Check both clusters with `rookery doctor`')
+        add(
+          `${partitionName(topicPartition)}: ${connectionFaultText(point)}`,
+          'Check both clusters with `rookery doctor`',
+        )
       else if (point !== undefined && 'cause' in point)
-        add(`${partitionName(place)} cannot go on. ${point.reason}`, adviceFor(place, point))
+        add(`${partitionName(topicPartition)} cannot go on. ${point.reason}`, adviceFor(topicPartition, point))
       else if (point !== undefined) copied = point.fetchOffset
-      lag += Math.max(0, sourceEnds.get(partitionName(place))! - copied)
+      lag += Math.max(0, sourceEnds.get(partitionName(topicPartition))! - copied)
     }
     const isKnown = problems.length === 0 && relation !== 'unrelated'
     if (isKnown && relation === 'promoted' && lag > 0) {
@@ -137,7 +143,7 @@ export async function mirrorStatus(
     groups: await groupsOf(source, target, new Set(pairs.filter(isFollowing).map(({ name }) => name))),
     missingUsers: await missingUsers(clusters),
     leftOut: differences.filter(({ kind }) => !['user', 'producer', 'group'].includes(kind)).map(findingText),
-    findings: [...doubts, ...findings, ...differences],
+    findings: [...viewWarnings, ...findings, ...differences],
   }
 }
 

@@ -61,9 +61,9 @@ export async function schemaFindings({ source, target }: Clusters, pairs: readon
 
 /** Returns a finding for each key whose last value is unusable. */
 async function load(source: Cluster, state: SchemaState): Promise<Finding[]> {
-  const place = { topic: schemasTopic, partition: 0 }
+  const topicPartition = { topic: schemasTopic, partition: 0 }
   const unusable = new Set<string>()
-  for await (const record of recordsIn(place, (await rangesIn(source, [place]))(place), 0)) {
+  for await (const record of recordsIn(topicPartition, (await rangesIn(source, [topicPartition]))(topicPartition), 0)) {
     if (state.apply(record)) unusable.delete(String(record.key))
     else unusable.add(String(record.key))
   }

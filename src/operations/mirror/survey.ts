@@ -8,10 +8,10 @@ import {
   isScheduleTopic,
   mirrorSettingsOf,
   pausedKey,
-  placesOf,
   policiesOf,
   readIfAllowed,
   readUnselectedQueueParts,
+  topicPartitionsOf,
   weakeningsOf,
 } from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
@@ -128,33 +128,38 @@ export async function expiredCopyFindings(
   pairs: readonly TopicPair[],
 ): Promise<Finding[]> {
   const following = pairs.filter(isFollowing)
-  const ours = await rangesIn(target, placesOf(following.map((pair) => pair.target!)))
+  const ours = await rangesIn(target, topicPartitionsOf(following.map((pair) => pair.target!)))
   let sizes: ReadonlyMap<string, number> | undefined
   const findings: Finding[] = []
   const retentionOf = ({ source: { settings } }: TopicPair) =>
     policiesOf(settings).canDeleteRecords ? Number(settings.get('retention.ms') ?? -1) : -1
   for (const [retentionMs, alike] of Map.groupBy(following, retentionOf)) {
-    const cut = placesOf(alike.map((pair) => pair.target!)).filter((place) => ours(place).from > 0)
+    const cut = topicPartitionsOf(alike.map((pair) => pair.target!)).filter(
+      (topicPartition) => ours(topicPartition).from > 0,
+    )
     if (cut.length === 0) continue
     const sinceMs = retentionMs < 0 ? 0 : Math.max(0, source.platform.clock.now() - retentionMs + expiryMarginMs)
     const firsts = await source.retrying(() => probeOffsets(source, cut, BigInt(Math.floor(sinceMs)), 0))
-    for (const place of cut) {
-      const [first, { from }] = [firsts.get(partitionName(place)), ours(place)]
+    for (const topicPartition of cut) {
+      const [first, { from }] = [firsts.get(partitionName(topicPartition)), ours(topicPartition)]
       if (typeof first !== 'number' || first < 0 || first >= from) continue
-      const { settings } = alike.find(({ name }) => name === place.topic)!.source
+      const { settings } = alike.find(({ name }) => name === topicPartition.topic)!.source
       const maxBytes = policiesOf(settings).canDeleteRecords ? Number(settings.get('retention.bytes') ?? -1) : -1
       if (maxBytes >= 0) {
         // The clusters roll their segments at different offsets, but retention by size leaves that many bytes in both.
         sizes ??= new Map(await readIfAllowed(target, async () => [...(await disksOf(target)).sizes]))
-        if ((from === ours(place).end ? 0 : (sizes.get(partitionName(place)) ?? maxBytes)) >= maxBytes) continue
+        if (
+          (from === ours(topicPartition).end ? 0 : (sizes.get(partitionName(topicPartition)) ?? maxBytes)) >= maxBytes
+        )
+          continue
       }
-      const effect = `The copy of ${partitionName(place)} lacks offsets ${first} to ${from - 1}, which the source keeps. A shorter retention here may have deleted them`
+      const effect = `The copy of ${partitionName(topicPartition)} lacks offsets ${first} to ${from - 1}, which the source keeps. A shorter retention here may have deleted them`
       findings.push(
         problem(
           'topic',
-          place.topic,
+          topicPartition.topic,
           effect,
-          `Delete ${place.topic} in the target and copy it anew with --defaults, or promote it with --skip-deleted`,
+          `Delete ${topicPartition.topic} in the target and copy it anew with --defaults, or promote it with --skip-deleted`,
         ),
       )
     }
@@ -168,7 +173,7 @@ async function diskFindings({ source, target }: Clusters, pairs: readonly TopicP
   const newReplicas = Number((await readBrokerSettings(target))?.get('default.replication.factor') ?? 1)
   let neededBytes = 0
   for (const pair of pairs) {
-    for (const name of placesOf([pair.source]).map(partitionName)) {
+    for (const name of topicPartitionsOf([pair.source]).map(partitionName)) {
       const missingBytes = Math.max(0, (theirs.sizes.get(name) ?? 0) - (ours.sizes.get(name) ?? 0))
       neededBytes += missingBytes * (pair.target?.replicationFactor ?? newReplicas)
     }

@@ -2,7 +2,7 @@
 import { forEachBounded } from '../../base/index.ts'
 import { type Cluster, isPermissionFault } from '../../client/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
-import { type DescribedTopic, placesOf, policiesOf } from '../copy/index.ts'
+import { type DescribedTopic, policiesOf, topicPartitionsOf } from '../copy/index.ts'
 import { firstRecordIn, maxConcurrentPartitions, rangesIn, recordsIn } from './record-ranges.ts'
 
 /** The start of a record's key in each kind of topic. */
@@ -21,12 +21,12 @@ export async function toolTopicsOf(
   topics: readonly DescribedTopic[],
 ): Promise<Map<string, ToolTopicKind>> {
   const compacted = topics.filter(({ effective }) => policiesOf(effective).isCompacted)
-  const rangeOf = await rangesIn(cluster, placesOf(compacted))
+  const rangeOf = await rangesIn(cluster, topicPartitionsOf(compacted))
   const kinds = new Map<string, ToolTopicKind>()
   await forEachBounded(compacted, maxConcurrentPartitions, async (topic) => {
     try {
-      for (const place of placesOf([topic])) {
-        const record = await firstRecordIn(place, rangeOf(place))
+      for (const topicPartition of topicPartitionsOf([topic])) {
+        const record = await firstRecordIn(topicPartition, rangeOf(topicPartition))
         if (record === undefined) continue
         const [kind] = Object.entries(keyPatterns).find(([, pattern]) => pattern.test(String(record.key))) ?? []
         if (kind !== undefined) kinds.set(topic.name, kind as ToolTopicKind)
@@ -49,11 +49,11 @@ export interface ConnectStatus {
 }
 
 export async function readConnectStatus(cluster: Cluster, topic: DescribedTopic): Promise<ConnectStatus> {
-  const places = placesOf([topic])
-  const rangeOf = await rangesIn(cluster, places)
+  const topicPartitions = topicPartitionsOf([topic])
+  const rangeOf = await rangesIn(cluster, topicPartitions)
   const values = new Map<string, string>()
-  for (const place of places) {
-    for await (const { key, value } of recordsIn(place, rangeOf(place), 0)) {
+  for (const topicPartition of topicPartitions) {
+    for await (const { key, value } of recordsIn(topicPartition, rangeOf(topicPartition), 0)) {
       if (value === null) values.delete(String(key))
       else values.set(String(key), String(value))
     }

@@ -38,11 +38,11 @@ export async function unprovenCopyFindings(
       .get(name)
       ?.some(({ endOffset }, partition) => endOffset < (settings!.promotedOffsets[partition] ?? 0))
     if (stranger === undefined && !differs) return []
-    const doubt =
+    const reservation =
       stranger === undefined
         ? 'its records differ from those'
         : `${nameText(stranger)} can change them and may not ${operation} the topic`
-    const effect = `Only its settings say that ${name} was promoted, and ${doubt} in the other cluster`
+    const effect = `Only its settings say that ${name} was promoted, and ${reservation} in the other cluster`
     return problem(
       'state',
       name,

@@ -1,7 +1,7 @@
 /** Findings about the programs that write to the source, and that are easily forgotten. */
 import { someOf } from '../../base/index.ts'
 import { type Cluster, describeProducers } from '../../client/index.ts'
-import { placesOf } from '../copy/index.ts'
+import { topicPartitionsOf } from '../copy/index.ts'
 import { type Finding, namesText, unlessDenied, warning } from './finding.ts'
 import { groupTitleOf, LiveGroups } from './live-groups.ts'
 import type { TopicPair } from './plan.ts'
@@ -9,7 +9,7 @@ import type { TopicPair } from './plan.ts'
 /** Brokers forget a producer after a day by default. Producers that are not idempotent are never known. */
 export function producerFindings(source: Cluster, pairs: readonly TopicPair[]): Promise<readonly Finding[]> {
   return unlessDenied('producers', async () => {
-    const known = await describeProducers(source, placesOf(pairs.map((pair) => pair.source)))
+    const known = await describeProducers(source, topicPartitionsOf(pairs.map((pair) => pair.source)))
     const newestFirst = known.toSorted((left, right) => right.lastTimestamp - left.lastTimestamp)
     const producers = [...Map.groupBy(newestFirst, ({ producerId }) => producerId)].map(([producerId, own]) => {
       const time = new Date(own[0]!.lastTimestamp).toJSON() ?? 'unknown'

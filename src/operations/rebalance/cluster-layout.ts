@@ -45,15 +45,15 @@ export async function readLayout(cluster: Cluster, topics: readonly string[] | n
   await cluster.tryConfirmView(topics)
   const { metadata, reassignments } = await readReplicas(cluster, topics)
   const registered = await registeredBrokers(cluster)
-  const sizes = await cluster.withTimeout(sizesTimeoutMs, (impatient) => replicaSizes(impatient, null))
+  const sizes = await cluster.withTimeout(sizesTimeoutMs, (brief) => replicaSizes(brief, null))
   const brokers = registered
     .map(({ id, rack }) => ({ id, rack, isDown: !cluster.addresses.has(id) || hasNoDisk(sizes, id) }))
     .sort((left, right) => left.id - right.id)
   const running = new Map(reassignments.map((each) => [partitionName(each), each]))
   const partitions = metadata.flatMap(({ name: topic, partitions }) =>
     partitions.map(({ partition, leaderId, isr, replicas: known }): PartitionLayout => {
-      const place = { topic, partition }
-      const { replicas = known, adding = [], removing = [] } = running.get(partitionName(place)) ?? {}
+      const topicPartition = { topic, partition }
+      const { replicas = known, adding = [], removing = [] } = running.get(partitionName(topicPartition)) ?? {}
       return {
         topic,
         partition,
@@ -62,7 +62,7 @@ export async function readLayout(cluster: Cluster, topics: readonly string[] | n
         isReassigning: adding.length + removing.length > 0,
         leaderId,
         isr,
-        bytes: sizes.ofNewReplica(place) ?? 0,
+        bytes: sizes.ofNewReplica(topicPartition) ?? 0,
       }
     }),
   )

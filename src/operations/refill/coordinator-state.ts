@@ -24,7 +24,7 @@ import {
   TransactionLogValue,
 } from '../../protocol/index.ts'
 import type { SavedGroups } from '../copy/index.ts'
-import { endOffsets, listAllGroups, placesOf, recordsAt, wholeBatchesOf } from '../copy/index.ts'
+import { endOffsets, listAllGroups, recordsAt, topicPartitionsOf, wholeBatchesOf } from '../copy/index.ts'
 import { bestReplicasOf, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
 
@@ -35,7 +35,7 @@ const prepareCommit = 2
 const fetchBytes = 1024 * 1024
 
 /** The partitions that the groups have offsets in. */
-export function placesReadBy({ groups, shareGroups }: SavedGroups): TopicPartition[] {
+export function partitionsReadBy({ groups, shareGroups }: SavedGroups): TopicPartition[] {
   return [...groups.flatMap(({ commits }) => commits), ...shareGroups.flatMap(({ positions }) => positions)]
 }
 
@@ -70,8 +70,8 @@ export class DecidedCommits {
   }
 
   /** The copies of the two logs may be from different times, so the decision may be about another transaction of the producer. */
-  has(producerId: number, producerEpoch: number, place: TopicPartition): boolean {
-    return this.#partitions.get(`${producerId} ${producerEpoch}`)?.has(partitionName(place)) === true
+  has(producerId: number, producerEpoch: number, topicPartition: TopicPartition): boolean {
+    return this.#partitions.get(`${producerId} ${producerEpoch}`)?.has(partitionName(topicPartition)) === true
   }
 }
 
@@ -165,13 +165,19 @@ async function liveLogs(target: Cluster, topic: string): Promise<InternalLog[]> 
   const { errorCode, partitions } = (await target.retrying(() => target.refresh([topic]))).topics[0]!
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   expectNoError(`Topic ${topic}`, errorCode)
-  const places = placesOf([{ name: topic, partitionCount: partitions.length }])
-  const [starts, ends] = [await listOffsets(target, places, earliest), await endOffsets(target, places)]
-  return places.map((place) => ({
-    ...place,
+  const topicPartitions = topicPartitionsOf([{ name: topic, partitionCount: partitions.length }])
+  const [starts, ends] = [
+    await listOffsets(target, topicPartitions, earliest),
+    await endOffsets(target, topicPartitions),
+  ]
+  return topicPartitions.map((topicPartition) => ({
+    ...topicPartition,
     async *batches() {
-      for (let fetchOffset = starts.get(partitionName(place))!; fetchOffset < ends.get(partitionName(place))!; ) {
-        const records = await target.retrying(() => recordsAt(target, { ...place, fetchOffset }, fetchBytes))
+      for (
+        let fetchOffset = starts.get(partitionName(topicPartition))!;
+        fetchOffset < ends.get(partitionName(topicPartition))!;
+      ) {
+        const records = await target.retrying(() => recordsAt(target, { ...topicPartition, fetchOffset }, fetchBytes))
         const { bytes, endOffset } = wholeBatchesOf(records, fetchOffset)
         if (bytes.length === 0) return
         const view = new BatchView(bytes)

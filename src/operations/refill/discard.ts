@@ -32,9 +32,9 @@ interface DiscardOptions {
 /** The set-aside logs of the selected topics, and which of them would go. Each log is judged alone. */
 export async function planDiscard(options: DiscardOptions): Promise<Discard[]> {
   const { target, logs, seesAll, topics, topicId, acceptsLoss } = options
-  // The last node may need the space. A log goes only if a broker serves each of its records, so a doubt is no reason to refuse.
-  const doubt = acceptsLoss ? undefined : await target?.tryConfirmView()
-  if (doubt !== undefined) options.onWarning?.(`${doubt.message}. The logs are compared with its records`)
+  // The last node may need the space. A log goes only if a broker serves each of its records, so an unconfirmed view is no reason to refuse.
+  const warning = acceptsLoss ? undefined : await target?.tryConfirmView()
+  if (warning !== undefined) options.onWarning?.(`${warning.message}. The logs are compared with its records`)
   const described = target === undefined ? [] : (await describeTopics(target, () => true)).topics
   const setAside = logs.flatMap((log) => (log.discard === undefined ? [] : withLiveTopicId(log, described)))
   const isSelected = selectorOf(topics)

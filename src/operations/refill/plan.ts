@@ -20,11 +20,11 @@ import {
   describeTopics,
   isSameBatch,
   mirrorSettingsOf,
-  placesOf,
   readGroups,
   readShareGroups,
   selectorOf,
   TargetLog,
+  topicPartitionsOf,
   withAddedPartitions,
 } from '../copy/index.ts'
 import { outsiderCheckOf } from '../writers/index.ts'
@@ -173,14 +173,14 @@ export async function withoutKnown(
   former: SavedGroups,
   topics: ReadonlySet<string>,
 ): Promise<SavedGroups> {
-  const keyOf = (groupId: string, place: TopicPartition) => `${partitionName(place)} ${groupId}`
+  const keyOf = (groupId: string, topicPartition: TopicPartition) => `${partitionName(topicPartition)} ${groupId}`
   const consumers = former.groups.length === 0 ? [] : await readGroups(target, topics)
   const shared = former.shareGroups.length === 0 ? [] : await readShareGroups(target, topics)
   const known = new Set([
-    ...consumers.flatMap(({ groupId, commits }) => commits.map((place) => keyOf(groupId, place))),
-    ...shared.flatMap(({ groupId, positions }) => positions.map((place) => keyOf(groupId, place))),
+    ...consumers.flatMap(({ groupId, commits }) => commits.map((topicPartition) => keyOf(groupId, topicPartition))),
+    ...shared.flatMap(({ groupId, positions }) => positions.map((topicPartition) => keyOf(groupId, topicPartition))),
   ])
-  const unknownTo = (groupId: string) => (place: TopicPartition) => !known.has(keyOf(groupId, place))
+  const unknownTo = (groupId: string) => (topicPartition: TopicPartition) => !known.has(keyOf(groupId, topicPartition))
   return {
     groups: former.groups
       .map(({ groupId, commits }) => ({ groupId, commits: commits.filter(unknownTo(groupId)) }))
@@ -252,49 +252,49 @@ async function compare(
   const isClosed = (mirrorSettingsOf(existing)?.state ?? 'promoted') !== 'promoted'
   if (isClosed && !isRelated)
     return { obstacle: `Topic ${name} is being filled by a mirror, a restore or another refill` }
-  const places = placesOf([existing])
-  const positions = await new TargetLog(target, () => undefined).locate(places)
+  const topicPartitions = topicPartitionsOf([existing])
+  const positions = await new TargetLog(target, () => undefined).locate(topicPartitions)
   const checkedEnds: CheckedEnd[] = []
   const isMissing = isClosed || !isRelated || [...replicas.keys()].some((index) => index >= existing.partitionCount)
-  for (const place of places) {
-    const position = positions.get(partitionName(place))!
+  for (const topicPartition of topicPartitions) {
+    const position = positions.get(partitionName(topicPartition))!
     if (position instanceof Error) throw position
     if (!isRelated && position.endOffset > 0) return { obstacle: `Topic ${name} exists, and has other records` }
-    const replica = replicas.get(place.partition)
+    const replica = replicas.get(topicPartition.partition)
     if (replica === undefined) continue
-    if (position.endOffset < replica.endOffset) checkedEnds.push({ ...place, endOffset: position.endOffset })
+    if (position.endOffset < replica.endOffset) checkedEnds.push({ ...topicPartition, endOffset: position.endOffset })
     // A refill ends by deleting the records below its first one. Only a whole log that overlaps the partition shows
     // that retention has deleted those same records.
     const hasEarlier = position.startOffset < Math.min(replica.startOffset, position.endOffset)
     const overlaps = replica.log.kind === 'log' && Math.min(position.endOffset, replica.endOffset) > replica.startOffset
     if (!overlaps && hasEarlier && !isClosed) {
-      return { obstacle: `${partitionName(place)} has earlier records than ${locationOf(replica.log)}` }
+      return { obstacle: `${partitionName(topicPartition)} has earlier records than ${locationOf(replica.log)}` }
     }
     const offset = Math.min(position.endOffset, replica.endOffset) - 1
     if (offset < Math.max(position.startOffset, replica.startOffset)) continue
     const agrees =
-      (await hasSameBatch(target, place, replica, offset)) ||
+      (await hasSameBatch(target, topicPartition, replica, offset)) ||
       (await compareRecords(target, existing, position, replica)) !== 'missing'
     if (!agrees) {
       return {
-        obstacle: `${partitionName(place)} has other records up to offset ${offset} than ${locationOf(replica.log)}`,
+        obstacle: `${partitionName(topicPartition)} has other records up to offset ${offset} than ${locationOf(replica.log)}`,
       }
     }
   }
   if (!isMissing && checkedEnds.length === 0) return 'present'
   // The end of a refill aborts them, behind the back of their producers.
-  const [open] = isClosed ? [] : await openTransactions(target, places)
+  const [open] = isClosed ? [] : await openTransactions(target, topicPartitions)
   return open === undefined ? { checkedEnds } : { obstacle: `${partitionName(open)} has an open transaction` }
 }
 
 /** Spares a refill that resumes the comparison of all records. A gap on either side proves nothing. */
 async function hasSameBatch(
   target: Cluster,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   replica: BestReplica,
   offset: Offset,
 ): Promise<boolean> {
-  const theirs = await batchAt(target, { ...place, fetchOffset: offset })
+  const theirs = await batchAt(target, { ...topicPartition, fetchOffset: offset })
   const { value: ours } = await replica.read(offset).next()
   if (theirs === undefined || ours === undefined || !('bytes' in ours)) return false
   const live = new BatchView(theirs)

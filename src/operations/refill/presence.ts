@@ -42,7 +42,7 @@ interface Bounds {
 }
 
 const fetchBytes = 1024 * 1024
-/** Bounds the memory of a comparison. A copy with more keys in doubt counts as missing. */
+/** Bounds the memory of a comparison. A copy with more unmatched keys counts as missing. */
 const maxAbsentKeys = 1_000_000
 
 /** Looks for the records of one directory in its topic, and in the refills of that topic. */
@@ -65,9 +65,11 @@ export async function presenceOf(
   for (const topic of holders) {
     // Another team could make a copy, have the last log discarded, and delete the copy.
     if (await hasOutsiders(topic.name, log.topic)) continue
-    const place = { topic: topic.name, partition: log.partition }
+    const topicPartition = { topic: topic.name, partition: log.partition }
     const bounds = await target.retrying(async () => {
-      const position = (await new TargetLog(target, () => undefined).locate([place])).get(partitionName(place))!
+      const position = (await new TargetLog(target, () => undefined).locate([topicPartition])).get(
+        partitionName(topicPartition),
+      )!
       if (position instanceof Error) throw position
       return position
     })
@@ -86,8 +88,8 @@ export async function compareRecords(
   const firstOffset = Math.max(copy.startOffset, copy.localStartOffset)
   const startOffset = Math.max(firstOffset, bounds.startOffset)
   const absent = policiesOf(topic.effective).isCompacted ? new AbsentKeys() : undefined
-  const place = { topic: topic.name, partition: copy.log.partition }
-  const live = new LiveBatches(target, place, { startOffset, endOffset: bounds.endOffset }, absent)
+  const topicPartition = { topic: topic.name, partition: copy.log.partition }
+  const live = new LiveBatches(target, topicPartition, { startOffset, endOffset: bounds.endOffset }, absent)
   let isDamaged = copy.hasUnreadableEnd
   for await (const next of copy.read(startOffset)) {
     if (!('bytes' in next)) {
@@ -105,16 +107,16 @@ export async function compareRecords(
 /** Reads a partition of the cluster forward. */
 class LiveBatches {
   readonly #target: Cluster
-  readonly #place: TopicPartition
+  readonly #topicPartition: TopicPartition
   readonly #bounds: Bounds
   /** Undefined unless the topic is compacted. */
   readonly #absent: AbsentKeys | undefined
   #fetched = noBytes
   #nextOffset: Offset
 
-  constructor(target: Cluster, place: TopicPartition, bounds: Bounds, absent: AbsentKeys | undefined) {
+  constructor(target: Cluster, topicPartition: TopicPartition, bounds: Bounds, absent: AbsentKeys | undefined) {
     this.#target = target
-    this.#place = place
+    this.#topicPartition = topicPartition
     this.#bounds = bounds
     this.#absent = absent
     this.#nextOffset = bounds.startOffset
@@ -164,7 +166,7 @@ class LiveBatches {
   async #seek(offset: Offset): Promise<BatchView | undefined> {
     while (this.#nextOffset < this.#bounds.endOffset) {
       if (this.#fetched.length === 0) {
-        const position = { ...this.#place, fetchOffset: this.#nextOffset }
+        const position = { ...this.#topicPartition, fetchOffset: this.#nextOffset }
         const records = await this.#target.retrying(() => recordsAt(this.#target, position, fetchBytes))
         this.#fetched = wholeBatchesOf(records, this.#nextOffset).bytes
         if (this.#fetched.length === 0) break

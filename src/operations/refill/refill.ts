@@ -19,14 +19,14 @@ import {
   noBytes,
   openCopies,
   PartitionWriter,
-  placesOf,
   policiesOf,
   restoreGroups,
   TargetLog,
+  topicPartitionsOf,
   weakeningsOf,
 } from '../copy/index.ts'
 import { type BestReplica, type Loss, maxConcurrentPartitions } from './best-replica.ts'
-import { type DecidedCommits, placesReadBy } from './coordinator-state.ts'
+import { type DecidedCommits, partitionsReadBy } from './coordinator-state.ts'
 import { type RefillPlan, type TopicPlan, withoutKnown } from './plan.ts'
 
 export interface RefillOptions {
@@ -79,12 +79,12 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
   await checkTarget(target, metadataVersion.severalBrokers)
   await checkWritable(target, names, [])
   const { groups: former, decided } = plan
-  const readPlaces = Map.groupBy(placesReadBy(former), ({ topic }) => topic)
+  const readPartitions = Map.groupBy(partitionsReadBy(former), ({ topic }) => topic)
   await checkNoWorkers(target, former, new Set(names))
 
   const existing = new Map(topics.flatMap(({ name, existing }) => (existing ? [[name, existing] as const] : [])))
   const wanted = topics.map((topic) =>
-    wantedTopicOf(topic, readPlaces.get(topic.name) ?? [], options.settings, onLeftOut),
+    wantedTopicOf(topic, readPartitions.get(topic.name) ?? [], options.settings, onLeftOut),
   )
   const checkedEnds = topics.flatMap((topic) => topic.checkedEnds ?? [])
   await closeTopics(target, wanted, existing, checkedEnds)
@@ -93,7 +93,7 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
     const { own, effective } = copies.get(name)!
     return { writer: own.get(mirrorKeys.source)!, ...policiesOf(effective) }
   })
-  const filler = new Filler(options, log, await endOffsets(target, placesOf([...copies.values()])), onLeftOut)
+  const filler = new Filler(options, log, await endOffsets(target, topicPartitionsOf([...copies.values()])), onLeftOut)
   const partitions = topics.flatMap((topic) => [...topic.replicas.values()].map((replica) => ({ topic, replica })))
   await forEachBounded(partitions, maxConcurrentPartitions, ({ topic, replica }) => filler.fill(topic.name, replica))
 
@@ -104,15 +104,15 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
   )
   await log.deleteBefore(cuts.filter(({ beforeOffset }) => beforeOffset > 0))
   const committedTransactions = await commitDecided(target, log, complete, opened, decided)
-  const isWanted = (name: string) => (copies.has(name) ? !filler.failures.has(name) : readPlaces.has(name))
-  const ends = await endOffsets(target, placesOf((await describeTopics(target, isWanted)).topics))
+  const isWanted = (name: string) => (copies.has(name) ? !filler.failures.has(name) : readPartitions.has(name))
+  const ends = await endOffsets(target, topicPartitionsOf((await describeTopics(target, isWanted)).topics))
   for (const { name, logs } of complete) {
     const byPartition = [...Map.groupBy(logs, ({ partition }) => partition).values()]
     const counts = byPartition.map((own) => new Set(own.map(({ brokerId }) => brokerId)).size)
     leftOut.push(...weakeningsOf({ settings: new Map(), replicationFactor: Math.min(...counts) }, copies.get(name)!))
   }
   // Consumers may have committed in the open topics since the plan. A share group may have skipped its open jobs there.
-  const openTopics = new Set([...readPlaces.keys()].filter((name) => !copies.has(name)))
+  const openTopics = new Set([...readPartitions.keys()].filter((name) => !copies.has(name)))
   const { groups: lacking } = await withoutKnown(target, { ...former, shareGroups: [] }, openTopics)
   // These are only offsets that a group lacks, so it may have had members here.
   const groups = await restoreGroups(target, { ...former, groups: lacking }, ends, onLeftOut, { adopts: true })
@@ -137,7 +137,7 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
 
 function wantedTopicOf(
   { name, topicId, existing, replicas }: TopicPlan,
-  readPlaces: readonly TopicPartition[],
+  readPartitions: readonly TopicPartition[],
   given: RefillOptions['settings'] = new Map(),
   onLeftOut: (text: string) => void,
 ) {
@@ -157,7 +157,10 @@ function wantedTopicOf(
       onLeftOut(`Topic ${name} had ${key}=${before}, and has ${settings.get(key)} now`)
   }
   // A partition without records has no directory, but a group may have an offset in it.
-  const last = readPlaces.reduce((highest, { partition }) => Math.max(highest, partition), Math.max(...replicas.keys()))
+  const last = readPartitions.reduce(
+    (highest, { partition }) => Math.max(highest, partition),
+    Math.max(...replicas.keys()),
+  )
   return { name, partitionCount: last + 1, settings }
 }
 
@@ -187,13 +190,13 @@ class Filler {
   async fill(topic: string, replica: BestReplica): Promise<void> {
     const { target, skipsDamaged, onProgress } = this.#options
     const { startOffset } = replica
-    const place = { topic, partition: replica.log.partition }
+    const topicPartition = { topic, partition: replica.log.partition }
     const gaps: Loss[] = []
     const writer = new PartitionWriter(
       target,
       this.#log,
-      { ...place, startOffset, gaps },
-      this.#ends.get(partitionName(place))!,
+      { ...topicPartition, startOffset, gaps },
+      this.#ends.get(partitionName(topicPartition))!,
     )
     let run: Buffer[] = []
     let [sizeBytes, endOffset] = [0, Math.max(startOffset, writer.endOffset)]
@@ -215,7 +218,7 @@ class Filler {
         continue
       }
       await flush()
-      const loss = lossText(place, replica, next)
+      const loss = lossText(topicPartition, replica, next)
       if (skipsDamaged !== true) return void this.failures.set(topic, this.failures.get(topic) ?? loss)
       this.#onLeftOut(loss)
       gaps.push(next)
@@ -226,11 +229,11 @@ class Filler {
   }
 }
 
-function lossText(place: TopicPartition, replica: BestReplica, { firstOffset, endOffset }: Loss): string {
+function lossText(topicPartition: TopicPartition, replica: BestReplica, { firstOffset, endOffset }: Loss): string {
   const offsets = `the offsets ${firstOffset} to ${endOffset - 1}`
   return replica.tieringGeneration >= 0 && firstOffset < replica.localStartOffset
-    ? `${partitionName(place)} had ${offsets} only in tiered storage, and no store given with --store has them`
-    : `No copy of ${partitionName(place)} has ${offsets} undamaged`
+    ? `${partitionName(topicPartition)} had ${offsets} only in tiered storage, and no store given with --store has them`
+    : `No copy of ${partitionName(topicPartition)} has ${offsets} undamaged`
 }
 
 /** Writes the markers that the former coordinator had yet to write. */
@@ -243,14 +246,15 @@ async function commitDecided(
 ): Promise<OpenTransaction[]> {
   const formerNames = new Map(topics.map(({ name, formerName }) => [name, formerName]))
   const findDecided = async () =>
-    (await openTransactions(target, placesOf(copies))).filter(({ topic, partition, producerId, producerEpoch }) =>
-      decided.has(producerId % firstCopiedProducerId, producerEpoch, { topic: formerNames.get(topic)!, partition }),
+    (await openTransactions(target, topicPartitionsOf(copies))).filter(
+      ({ topic, partition, producerId, producerEpoch }) =>
+        decided.has(producerId % firstCopiedProducerId, producerEpoch, { topic: formerNames.get(topic)!, partition }),
     )
   const found = await findDecided()
   if (found.length === 0) return found
   await target.retrying(async () => {
     const open = await findDecided()
-    const ends = await endOffsets(target, placesOf(copies))
+    const ends = await endOffsets(target, topicPartitionsOf(copies))
     const byPartition = [...Map.groupBy(open, partitionName)]
     await log.appendOrThrow(byPartition.map(([name, own]) => markerChunk('commit', own, ends.get(name)!)))
   })

@@ -6,7 +6,7 @@ import type { AppendMessage, LogIndex, Term } from './types.ts'
 
 /*
  * Raft assumes that disks never go back in time. When a majority is restored from copies, it writes other entries where
- * the remaining node has committed some. That node's log has *diverged*, and no truncation can mend it.
+ * the remaining node has committed some. That node's log has *diverged*, and no truncation can repair it.
  *
  * A follower that sees this refuses the append, and says why. The majority decides who stops: a leader that has
  * committed an entry of its term tells the follower to, and a leader that a majority contradicts stops itself.

@@ -474,7 +474,7 @@ export class RaftCore {
     switch (message.type) {
       case 'preVote':
       case 'vote':
-        if (this.#isLoyalAgainst(message)) return false
+        if (this.#sticksToLeaderAgainst(message)) return false
         if (message.type === 'vote') this.#becomeFollower(message.term, null)
         return true
       case 'preVoteAnswer':
@@ -494,16 +494,16 @@ export class RaftCore {
   }
 
   /** Leader stickiness. It does not apply to the leader's own requests or to a leadership transfer. */
-  #isLoyalAgainst({ from, fromDirectoryId, isTransfer }: VoteMessage): boolean {
+  #sticksToLeaderAgainst({ from, fromDirectoryId, isTransfer }: VoteMessage): boolean {
     if (this.#leaderId === null || this.#leaderId === from || isTransfer) return false
-    const isLoyal = this.#role === 'leader' || this.#electionElapsed < this.#config.electionTicks
+    const sticksToLeader = this.#role === 'leader' || this.#electionElapsed < this.#config.electionTicks
     // The candidate was removed while away, or is a voter only in its stale log, which may not even name the leader.
     // Direct it to the leader, whose log has the current membership.
-    if (isLoyal && !hasVoter(this.membership, from, fromDirectoryId)) {
+    if (sticksToLeader && !hasVoter(this.membership, from, fromDirectoryId)) {
       if (this.#role === 'leader') this.#handleFollow(from, fromDirectoryId, undefined)
       else this.#sendLeaderHint(from)
     }
-    return isLoyal
+    return sticksToLeader
   }
 
   #sendLeaderHint(to: NodeId): void {

@@ -48,7 +48,7 @@ export interface LoadedState {
   /** Contiguous; begin at or before `snapshot.index + 1`. */
   readonly entries: Entry[]
   readonly crcs: Map<LogIndex, number>
-  readonly witnessed: QuorumState | undefined
+  readonly recordedState: QuorumState | undefined
   readonly partial: KeptPartial | undefined
 }
 
@@ -62,11 +62,11 @@ export interface KeptPartial {
 /** Throws `RaftStorageError`, with a remedy, if the store is damaged. `tidies` removes leftover chunks of snapshots. */
 export async function loadState(
   store: KeyValueStore,
-  witnessed: QuorumState | undefined,
-  hasWitness: boolean,
+  recordedState: QuorumState | undefined,
+  hasQuorumState: boolean,
   { tidies = true }: { readonly tidies?: boolean } = {},
 ): Promise<LoadedState> {
-  await checkFormat(store, witnessed)
+  await checkFormat(store, recordedState)
   const hardStateValue = await store.get(hardStateKey)
   const manifestValue = await store.get(manifestKey)
   const partialValue = await store.get(partialKey)
@@ -83,9 +83,9 @@ export async function loadState(
   const snapshot: Snapshot = { index, term, membership, data }
   const crcs = new Map<LogIndex, number>()
   const entries = await readEntries(store, manifest, crcs)
-  const state: LoadedState = { hardState, manifest, snapshot, entries, crcs, witnessed, partial }
+  const state: LoadedState = { hardState, manifest, snapshot, entries, crcs, recordedState, partial }
   checkReach(state)
-  if (hasWitness) checkWitness(state)
+  if (hasQuorumState) checkQuorumState(state)
   return state
 }
 
@@ -103,10 +103,10 @@ function decoded<T>(decode: () => T): T {
   }
 }
 
-async function checkFormat(store: KeyValueStore, witnessed: QuorumState | undefined): Promise<void> {
+async function checkFormat(store: KeyValueStore, recordedState: QuorumState | undefined): Promise<void> {
   const value = await store.get(formatKey)
   if (value === undefined) {
-    if (witnessed !== undefined) throw lost('The store is empty, but its quorum-state file says it was used')
+    if (recordedState !== undefined) throw lost('The store is empty, but its quorum-state file says it was used')
     for await (const _ of store.iterate(new Uint8Array(0), Uint8Array.of(255)))
       throw lost('The format version is missing')
     throw new RaftStorageError('The Raft log is not formatted, and no initial voters are given', { isDamage: true })
@@ -217,13 +217,13 @@ function checkReach({ hardState, manifest, entries }: LoadedState): void {
 }
 
 /** Checks the store against the quorum-state file. */
-function checkWitness({ hardState, manifest, entries, crcs, witnessed }: LoadedState): void {
-  if (witnessed === undefined) {
+function checkQuorumState({ hardState, manifest, entries, crcs, recordedState }: LoadedState): void {
+  if (recordedState === undefined) {
     // A crash between the two writes of the first start leaves this, with nothing to lose yet.
     if (hardState.term === 0 && entries.length === 0 && manifest.index === 0) return
     throw lost('The file quorum-state is missing')
   }
-  const { term, votedFor, lastDurableIndex, lastDurableCrc } = witnessed
+  const { term, votedFor, lastDurableIndex, lastDurableCrc } = recordedState
   if (hardState.term < term) throw lost(`The term is ${hardState.term}, and was ${term} before`)
   if (hardState.term === term && votedFor !== null && hardState.votedFor !== votedFor) {
     throw lost(`The vote of term ${term} is missing (it was for node ${votedFor})`)

@@ -20,7 +20,7 @@ const bytesToOpen = 4 << 20
 export type ScheduleSync = (work: () => Promise<void>) => Promise<void>
 
 /**
- * On disk: Level in `<directory>/log`, the independent witness in `<directory>/quorum-state`. Makes the folder (not its
+ * On disk: Level in `<directory>/log`, a second record of what was durable in `<directory>/quorum-state`. Makes the folder (not its
  * parent) when it is missing.
  */
 export async function openDurableStorage(

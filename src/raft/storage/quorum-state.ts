@@ -3,7 +3,7 @@ import type { LogIndex, NodeId, Term } from '../core/types.ts'
 import { seal, unseal } from './encoding.ts'
 
 /**
- * A second, independent witness of what was durable. Level can lose synced writes without a word when its log is
+ * A second, independent record of what was durable. Level can lose synced writes without a word when its log is
  * damaged; a node that starts with less than this file says must not vote or lead.
  */
 export interface QuorumState {

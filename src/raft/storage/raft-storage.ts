@@ -107,8 +107,8 @@ export class RaftStorage {
   /** The partly received snapshot, stored separately until it is complete. */
   #partial: KeptPartial | undefined
   /** Contents of the quorum-state file. */
-  #witnessed: QuorumState | undefined
-  #witnessTimer: Timer | undefined
+  #recordedState: QuorumState | undefined
+  #quorumStateTimer: Timer | undefined
   /** False during the start and the stop, which must end. */
   #waitsForFiles: boolean = false
   #queue: Promise<void> = Promise.resolve()
@@ -125,7 +125,8 @@ export class RaftStorage {
       if (bootstrap !== undefined) await formatIfEmpty(store, quorumState, bootstrap)
       const loaded = await loadState(store, await quorumState?.read(), quorumState !== undefined)
       const storage = new RaftStorage(options, loaded)
-      if (quorumState !== undefined && loaded.witnessed === undefined) await storage.#enqueue(() => storage.#witness())
+      if (quorumState !== undefined && loaded.recordedState === undefined)
+        await storage.#enqueue(() => storage.#record())
       storage.#waitsForFiles = true
       return storage
     } catch (error) {
@@ -145,7 +146,7 @@ export class RaftStorage {
     this.#chainCrc = loaded.manifest.chainCrc
     this.#chunkCount = loaded.manifest.chunkCount
     this.#firstStoredIndex = loaded.entries[0]?.index ?? ((loaded.snapshot.index + 1) as LogIndex)
-    this.#witnessed = loaded.witnessed
+    this.#recordedState = loaded.recordedState
     this.#partial = loaded.partial
   }
 
@@ -214,8 +215,7 @@ export class RaftStorage {
   ): Promise<void> {
     this.#notedHardState = undefined
     const firstReplaced = snapshot !== undefined ? this.#firstStoredIndex : (entriesToPersist[0]?.index ?? Infinity)
-    if (firstReplaced <= this.#log.lastIndex)
-      await this.#witnessBelow(firstReplaced as LogIndex, snapshot !== undefined)
+    if (firstReplaced <= this.#log.lastIndex) await this.#recordBelow(firstReplaced as LogIndex, snapshot !== undefined)
     const operations: KeyValueOperation[] = []
     let lastIndex = this.#log.lastIndex
     let previousCrc = this.#crcAt(((entriesToPersist[0]?.index ?? lastIndex + 1) - 1) as LogIndex)
@@ -264,8 +264,8 @@ export class RaftStorage {
     entriesToPersist.forEach((entry, i) => {
       this.#crcs.set(entry.index, newCrcs[i]!)
     })
-    if (isVoteChanged || snapshot !== undefined) await this.#witness()
-    else if (entriesToPersist.length > 0) await this.#witnessSoon()
+    if (isVoteChanged || snapshot !== undefined) await this.#record()
+    else if (entriesToPersist.length > 0) await this.#recordSoon()
   }
 
   /** The chunks are already stored, so writing this manifest installs the snapshot. */
@@ -401,11 +401,11 @@ export class RaftStorage {
   /** Waits for what is queued, brings the quorum-state file up to date, closes the store. */
   async close(): Promise<void> {
     this.#waitsForFiles = false
-    this.#witnessTimer?.cancel()
-    this.#witnessTimer = undefined
+    this.#quorumStateTimer?.cancel()
+    this.#quorumStateTimer = undefined
     const flush = async (): Promise<void> => {
       if (this.#notedHardState !== undefined) await this.#persistState([])
-      await this.#witness()
+      await this.#record()
     }
     await this.#enqueue(flush).catch(() => undefined) // the failure was already reported
     if (!this.#isStoreClosed) await this.#store.close()
@@ -438,8 +438,10 @@ export class RaftStorage {
   /** Verifies that the reopened store has everything that was durable. It may also have the failed write. */
   async #checkReopened(): Promise<void> {
     const { lastIndex } = this.#log
-    const hasWitness = this.#quorumState !== undefined
-    const { manifest, crcs, hardState } = await loadState(this.#store, this.#witnessed, hasWitness, { tidies: false })
+    const hasQuorumState = this.#quorumState !== undefined
+    const { manifest, crcs, hardState } = await loadState(this.#store, this.#recordedState, hasQuorumState, {
+      tidies: false,
+    })
     const crc = lastIndex === manifest.index ? manifest.chainCrc : crcs.get(lastIndex)
     const { term, votedFor } = this.#hardState
     const hasVote = hardState.term > term || (hardState.term === term && hardState.votedFor === votedFor)
@@ -450,25 +452,25 @@ export class RaftStorage {
   // ---- the quorum-state file ----
 
   /** Brings the quorum-state file up to date. */
-  async #witness(): Promise<void> {
-    this.#witnessTimer?.cancel()
-    this.#witnessTimer = undefined
+  async #record(): Promise<void> {
+    this.#quorumStateTimer?.cancel()
+    this.#quorumStateTimer = undefined
     const { lastIndex } = this.#log
-    await this.#writeWitness(lastIndex, this.#crcAt(lastIndex))
+    await this.#writeQuorumState(lastIndex, this.#crcAt(lastIndex))
   }
 
   /** Entries from `index` on are about to be replaced: the file must not claim them when a crash comes in between. */
-  async #witnessBelow(index: LogIndex, isWholeLog: boolean): Promise<void> {
-    if (this.#witnessed === undefined || this.#witnessed.lastDurableIndex < index) return
+  async #recordBelow(index: LogIndex, isWholeLog: boolean): Promise<void> {
+    if (this.#recordedState === undefined || this.#recordedState.lastDurableIndex < index) return
     const lowered = isWholeLog ? this.#log.snapshot.index : ((index - 1) as LogIndex)
-    await this.#writeWitness(lowered, this.#crcAt(lowered))
+    await this.#writeQuorumState(lowered, this.#crcAt(lowered))
   }
 
-  async #writeWitness(lastDurableIndex: LogIndex, lastDurableCrc: number | undefined): Promise<void> {
+  async #writeQuorumState(lastDurableIndex: LogIndex, lastDurableCrc: number | undefined): Promise<void> {
     if (this.#quorumState === undefined) return
     assert(lastDurableCrc !== undefined, 'the CRC of a stored entry is known')
     const { term, votedFor } = this.#hardState
-    const told = this.#witnessed
+    const told = this.#recordedState
     if (
       told?.term === term &&
       told.votedFor === votedFor &&
@@ -479,10 +481,10 @@ export class RaftStorage {
     }
     const state: QuorumState = { term, votedFor, lastDurableIndex, lastDurableCrc }
     const file = this.#quorumState
-    while (this.#witnessed !== state) {
+    while (this.#recordedState !== state) {
       try {
         await this.#withRoom(() => file.write(state))
-        this.#witnessed = state
+        this.#recordedState = state
       } catch (error) {
         if (!isOutOfFiles(error) || !this.#waitsForFiles) throw error
         await pause(this.#timers, outOfFilesRetryMs)
@@ -491,13 +493,13 @@ export class RaftStorage {
   }
 
   /** Updates the file within `quorumStateDelayMs`, or now if it is `quorumStateMaxLag` entries behind. */
-  async #witnessSoon(): Promise<void> {
+  async #recordSoon(): Promise<void> {
     if (this.#quorumState === undefined) return
-    if (this.#log.lastIndex - (this.#witnessed?.lastDurableIndex ?? 0) >= quorumStateMaxLag)
-      return await this.#witness()
-    this.#witnessTimer ??= this.#timers.set(quorumStateDelayMs, () => {
-      this.#witnessTimer = undefined
-      this.#enqueue(() => this.#witness()).catch(() => undefined) // told to the listener, and by the next call
+    if (this.#log.lastIndex - (this.#recordedState?.lastDurableIndex ?? 0) >= quorumStateMaxLag)
+      return await this.#record()
+    this.#quorumStateTimer ??= this.#timers.set(quorumStateDelayMs, () => {
+      this.#quorumStateTimer = undefined
+      this.#enqueue(() => this.#record()).catch(() => undefined) // told to the listener, and by the next call
     })
   }
 

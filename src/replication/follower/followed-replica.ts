@@ -239,7 +239,7 @@ export class FollowedReplica {
   onFault(error: unknown): void {
     this.delay()
     if (error instanceof StorageError) {
-      // A lack of file handles fails only this append, and damage is being mended.
+      // A lack of file handles fails only this append, and damage is being patched.
       if (!this.partition.log.isOnline) this.isOffline = true
       return
     }

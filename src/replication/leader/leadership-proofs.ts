@@ -53,7 +53,7 @@ interface LeadershipProofsOptions {
 type Finding = 'confirmed' | 'ended' | 'unknown'
 
 /** The quorum is asked too if a replica has been silent for this long. */
-const patienceMs = 250
+const askQuorumAfterMs = 250
 const cutOffTimeoutMs = 500
 const retryMs = 100
 
@@ -114,7 +114,7 @@ export class LeadershipProofs {
       byReplicas.resolve(all.includes('unknown') ? 'unknown' : 'confirmed'),
     )
     if (!successors.some((brokerId) => this.#silent.has(brokerId))) {
-      const early = await within(time.timers, patienceMs, byReplicas.promise)
+      const early = await within(time.timers, askQuorumAfterMs, byReplicas.promise)
       if (early === 'overdue') for (const brokerId of waiting) this.#silent.add(brokerId)
       else if (early !== 'unknown') return early
     }

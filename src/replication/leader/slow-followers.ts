@@ -112,7 +112,7 @@ const firstRestMs = 60_000
 /** A probation or a rest is a repeat if it comes this soon after the last one, or within twice that one's duration. */
 const minRepeatWindowMs = 30_000
 /** Failed windows before help begins or is given up. They leave time for the follower's urgency to act first. */
-const patienceWindows = 3
+const maxFailedWindows = 3
 const slowerPerWindow = 0.8
 const fasterPerWindow = 1.1
 /** A follower that stores less than this part of the producers' free rate would fall behind again once they are free. */
@@ -359,7 +359,7 @@ function become(follower: Follower, state: Follower['state'], part = 1): void {
 
 function keepsFailing(follower: Follower, hasFailed: boolean): boolean {
   follower.failedWindows = hasFailed ? follower.failedWindows + 1 : 0
-  return follower.failedWindows >= patienceWindows
+  return follower.failedWindows >= maxFailedWindows
 }
 
 function durationAfter(last: Penalty | undefined, firstMs: number, nowMs: number): number {

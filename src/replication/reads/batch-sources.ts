@@ -15,7 +15,7 @@ const maxBytes = 256 * 1024
 const maxWaitMs = 1000
 const timeoutMs = 2000
 
-/** Reads committed batches from the other replicas of a partition and from tiered storage, to mend a damaged log. */
+/** Reads committed batches from the other replicas of a partition and from tiered storage, to patch a damaged log. */
 export class BatchSources {
   readonly #options: PeerOptions
 

@@ -267,7 +267,7 @@ export class FetchAttempt implements FetchAnswer {
       }
       if (maxBytes > 0 || minOneBatch) {
         const withAborted = this.#reader.limit === 'stable'
-        // The only replica cannot be mended, and its records are sound.
+        // The only replica cannot be patched, and its records are sound.
         const hasCopies = partition.inSync?.replicaCount !== 1
         const options = {
           fetchOffset,

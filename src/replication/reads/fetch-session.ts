@@ -45,7 +45,7 @@ export class SessionPartition extends ChangeWatch implements FetchPartition {
   logStartOffset: Offset
   idleRead: object | undefined
   /** Partitions are read in the order of this number. */
-  place = 0
+  turn = 0
   /** It has changed since the current request began, so a read may be out of date. */
   hasChanged: boolean = false
   readonly #session: FetchSession
@@ -103,7 +103,7 @@ export class SessionPartition extends ChangeWatch implements FetchPartition {
   }
 }
 
-/** The object, its place in the session, its names and its idle read. */
+/** The object, its turn in the session, its names and its idle read. */
 const objectBytes = 500
 
 function topicKeyOf({ topic, topicId }: PartitionIdentity): string {
@@ -135,7 +135,7 @@ export class FetchSession {
   epoch = 1
   readonly #partitions = new PartitionMap<SessionPartition>()
   readonly #listed = new Set<SessionPartition>()
-  #lastPlace = 0
+  #lastTurn = 0
   /** The arguments of the last `begin`. */
   #conditions: readonly unknown[] = []
   /** Set while a request waits for idle partitions. */
@@ -160,7 +160,7 @@ export class FetchSession {
 
   /** All partitions, in read order. */
   get partitions(): SessionPartition[] {
-    return this.#partitions.values().sort(byPlace)
+    return this.#partitions.values().sort(byTurn)
   }
 
   /**
@@ -171,7 +171,7 @@ export class FetchSession {
     this.#changes = undefined
     if (conditions.some((value, index) => value !== this.#conditions[index])) this.listAll()
     this.#conditions = conditions
-    const listed = [...this.#listed].sort(byPlace)
+    const listed = [...this.#listed].sort(byTurn)
     for (const partition of listed) partition.hasChanged = false
     return listed
   }
@@ -208,7 +208,7 @@ export class FetchSession {
     }
     const added = new SessionPartition(this, asked)
     this.#partitions.set(added.topicKey, added.partition, added)
-    added.place = ++this.#lastPlace
+    added.turn = ++this.#lastTurn
     this.#listed.add(added)
     this.#sizeBytes += added.sizeBytes
     return added
@@ -229,7 +229,7 @@ export class FetchSession {
    */
   tell(partition: SessionPartition, fetched: FetchedPartition, staysListed = false): boolean {
     this.#changes = undefined
-    if (fetched.sizeBytes > 0) partition.place = ++this.#lastPlace
+    if (fetched.sizeBytes > 0) partition.turn = ++this.#lastTurn
     else if (fetched.isWatched === true && !partition.hasChanged && !staysListed) this.#listed.delete(partition)
     return partition.tell(fetched)
   }
@@ -263,7 +263,7 @@ class SessionChanges implements FetchChanges {
     // With a large fetch.min.bytes, partitions that join one by one would cost the square of their number.
     this.#repeatCount += this.taken.length
     if (this.#repeatCount > this.#session.size) this.#session.listAll()
-    this.taken = [...this.taken, ...this.#changed.splice(0)].sort(byPlace)
+    this.taken = [...this.taken, ...this.#changed.splice(0)].sort(byTurn)
     return this.taken
   }
 
@@ -273,6 +273,6 @@ class SessionChanges implements FetchChanges {
   }
 }
 
-export function byPlace(a: SessionPartition, b: SessionPartition): number {
-  return a.place - b.place
+export function byTurn(a: SessionPartition, b: SessionPartition): number {
+  return a.turn - b.turn
 }

@@ -44,7 +44,7 @@ export type ResumeOutcome =
   | { readonly ok: true; readonly session: undefined }
   | { readonly ok: false; readonly reason: FetchSessionRefusal }
 
-/** A session that was not used for this long makes place for another; one that lasted this long may have to (KIP-227). */
+/** A session that was not used for this long makes room for another; one that lasted this long may have to (KIP-227). */
 const evictionMs = 120_000
 const defaultMaxBytes = 64 * 1024 * 1024
 

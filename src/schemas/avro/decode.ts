@@ -190,8 +190,8 @@ class Decoder {
   }
 
   #fail(problem: string): never {
-    const place = this.#path.length === 0 ? '' : ` at field ${this.#path.join('.')}`
-    throw invalidData(`The data does not fit its schema${place}: ${problem}`)
+    const location = this.#path.length === 0 ? '' : ` at field ${this.#path.join('.')}`
+    throw invalidData(`The data does not fit its schema${location}: ${problem}`)
   }
 }
 

@@ -29,7 +29,7 @@ const namedKeys = ['type', 'name', 'namespace', 'doc', 'aliases']
 const fieldKeys = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 const orders = ['ascending', 'descending', 'ignore']
 
-/** Parses one text. In its methods, `place` begins the message of a refusal. */
+/** Parses one text. In its methods, `location` begins the message of a refusal. */
 class Parser {
   readonly ownTypes = new Set<NamedType>()
   readonly #names: Map<string, NamedType>
@@ -38,61 +38,61 @@ class Parser {
     this.#names = names
   }
 
-  type(json: unknown, namespace: string, place: string): AvroType {
-    if (typeof json === 'string') return this.#lookUp(json, namespace, place)
-    if (Array.isArray(json)) return this.#union(json, namespace, place)
+  type(json: unknown, namespace: string, location: string): AvroType {
+    if (typeof json === 'string') return this.#lookUp(json, namespace, location)
+    if (Array.isArray(json)) return this.#union(json, namespace, location)
     if (!isJsonObject(json)) {
-      throw invalidSchema(`${place} has the type ${shown(json)}: expected a name in quotes, an object or a list`)
+      throw invalidSchema(`${location} has the type ${shown(json)}: expected a name in quotes, an object or a list`)
     }
     const kind = json.type
     if (typeof kind !== 'string') {
-      throw invalidSchema(`${place} needs "type" with a name such as "record" or "string", but has ${shown(kind)}`)
+      throw invalidSchema(`${location} needs "type" with a name such as "record" or "string", but has ${shown(kind)}`)
     }
     if (isPrimitive(kind)) return { kind, attributes: otherKeys(json, ['type', 'doc']) }
     switch (kind) {
       case 'record':
       case 'error':
-        return this.#record(json, namedOf(json, namespace, place, ['fields']))
+        return this.#record(json, namedOf(json, namespace, location, ['fields']))
       case 'enum':
-        return this.#enum(json, namedOf(json, namespace, place, ['symbols', 'default']))
+        return this.#enum(json, namedOf(json, namespace, location, ['symbols', 'default']))
       case 'fixed':
-        return this.#fixed(json, namedOf(json, namespace, place, ['size']))
+        return this.#fixed(json, namedOf(json, namespace, location, ['size']))
       case 'array': {
-        const items = this.type(required(json, 'items', place), namespace, place)
+        const items = this.type(required(json, 'items', location), namespace, location)
         return { kind, items, attributes: otherKeys(json, ['type', 'doc', 'items']) }
       }
       case 'map': {
-        const values = this.type(required(json, 'values', place), namespace, place)
+        const values = this.type(required(json, 'values', location), namespace, location)
         return { kind, values, attributes: otherKeys(json, ['type', 'doc', 'values']) }
       }
       default:
-        return this.#lookUp(kind, namespace, place)
+        return this.#lookUp(kind, namespace, location)
     }
   }
 
-  #lookUp(name: string, namespace: string, place: string): AvroType {
+  #lookUp(name: string, namespace: string, location: string): AvroType {
     if (isPrimitive(name)) return { kind: name, attributes: {} }
     const type = this.#names.get(fullNameOf(name, namespace)) ?? this.#names.get(name)
     if (type !== undefined) return type
     const wayOut = ['record', 'enum', 'fixed', 'array', 'map'].includes(name)
       ? `write it as an object, {"type": "${name}", ...}`
       : `define it before its first use, add a reference to it, or use one of ${primitiveKinds.join(', ')}`
-    throw invalidSchema(`${place} has the unknown type ${shown(name)}: ${wayOut}`)
+    throw invalidSchema(`${location} has the unknown type ${shown(name)}: ${wayOut}`)
   }
 
-  #union(json: readonly unknown[], namespace: string, place: string): AvroType {
-    const branches = json.map((each) => this.type(each, namespace, place))
+  #union(json: readonly unknown[], namespace: string, location: string): AvroType {
+    const branches = json.map((each) => this.type(each, namespace, location))
     if (branches.some(({ kind }) => kind === 'union')) {
-      throw invalidSchema(`${place} has a union inside a union: list all types in one`)
+      throw invalidSchema(`${location} has a union inside a union: list all types in one`)
     }
     const repeated = firstRepeated(branches.map(typeName))
-    if (repeated !== undefined) throw invalidSchema(`${place} has ${repeated} twice in a union: remove one`)
+    if (repeated !== undefined) throw invalidSchema(`${location} has ${repeated} twice in a union: remove one`)
     return { kind: 'union', branches }
   }
 
   #record(json: JsonObject, named: Named): RecordType {
-    const place = `Record ${named.fullName}`
-    if (!Array.isArray(json.fields)) throw invalidSchema(`${place} needs "fields" with a list`)
+    const location = `Record ${named.fullName}`
+    if (!Array.isArray(json.fields)) throw invalidSchema(`${location} needs "fields" with a list`)
     const record = this.#define<RecordType>({
       ...named,
       kind: 'record',
@@ -100,9 +100,11 @@ class Parser {
       fields: new Map(),
     })
     for (const each of json.fields) {
-      if (!isJsonObject(each)) throw invalidSchema(`${place} has the field ${shown(each)}: expected {"name", "type"}`)
+      if (!isJsonObject(each))
+        throw invalidSchema(`${location} has the field ${shown(each)}: expected {"name", "type"}`)
       const field = this.#field(each, record)
-      if (record.fields.has(field.name)) throw invalidSchema(`${place} has two fields named ${field.name}: rename one`)
+      if (record.fields.has(field.name))
+        throw invalidSchema(`${location} has two fields named ${field.name}: rename one`)
       record.fields.set(field.name, field)
     }
     return record
@@ -110,29 +112,29 @@ class Parser {
 
   #field(json: JsonObject, record: RecordType): Field {
     const name = checkedName(json.name, `A field of ${record.fullName}`)
-    const place = `Field ${record.fullName}.${name}`
+    const location = `Field ${record.fullName}.${name}`
     const order = typeof json.order === 'string' ? json.order.toLowerCase() : (json.order ?? 'ascending')
     if (typeof order !== 'string' || !orders.includes(order)) {
-      throw invalidSchema(`${place} has the order ${shown(order)}: expected one of ${orders.join(', ')}`)
+      throw invalidSchema(`${location} has the order ${shown(order)}: expected one of ${orders.join(', ')}`)
     }
     return {
       name,
-      type: this.type(required(json, 'type', place), record.namespace, place),
+      type: this.type(required(json, 'type', location), record.namespace, location),
       doc: typeof json.doc === 'string' ? json.doc : undefined,
       default: json.default,
       order,
-      aliases: [...new Set(stringsOf(json.aliases ?? [], 'aliases', place))],
+      aliases: [...new Set(stringsOf(json.aliases ?? [], 'aliases', location))],
       attributes: otherKeys(json, fieldKeys),
     }
   }
 
   #enum(json: JsonObject, named: Named): AvroType {
-    const place = `Enum ${named.fullName}`
-    const symbols = stringsOf(json.symbols, 'symbols', place).map((each) =>
+    const location = `Enum ${named.fullName}`
+    const symbols = stringsOf(json.symbols, 'symbols', location).map((each) =>
       checkedName(each, `A symbol of ${named.fullName}`),
     )
     const repeated = firstRepeated(symbols)
-    if (repeated !== undefined) throw invalidSchema(`${place} has the symbol ${repeated} twice: remove one`)
+    if (repeated !== undefined) throw invalidSchema(`${location} has the symbol ${repeated} twice: remove one`)
     const fallback = typeof json.default === 'string' ? json.default : undefined
     // Before Avro 1.9 an enum's default was an attribute like any other.
     if (fallback !== undefined && !symbols.includes(fallback)) {
@@ -162,14 +164,15 @@ class Parser {
   }
 }
 
-function namedOf(json: JsonObject, enclosing: string, place: string, ownKeys: readonly string[]): Named {
-  if (typeof json.name !== 'string') throw invalidSchema(`${place} has a type ${json.type} without "name": give it one`)
+function namedOf(json: JsonObject, enclosing: string, location: string, ownKeys: readonly string[]): Named {
+  if (typeof json.name !== 'string')
+    throw invalidSchema(`${location} has a type ${json.type} without "name": give it one`)
   const fullName = fullNameOf(json.name, typeof json.namespace === 'string' ? json.namespace : enclosing)
   const dot = fullName.lastIndexOf('.')
   const name = checkedName(fullName.slice(dot + 1), `A type ${json.type}`)
   const namespace = fullName.slice(0, Math.max(dot, 0))
   if (isPrimitive(fullName))
-    throw invalidSchema(`${place} defines a type named ${fullName}, which Avro reserves: rename it`)
+    throw invalidSchema(`${location} defines a type named ${fullName}, which Avro reserves: rename it`)
   const aliases = stringsOf(json.aliases ?? [], 'aliases', `The type ${fullName}`)
   return {
     name,
@@ -190,28 +193,28 @@ function fullNameOf(name: string, namespace: string): string {
   throw invalidSchema(`The name ${shown(fullName)} is longer than ${maxNameLength} characters: shorten it`)
 }
 
-function checkedName(name: unknown, place: string): string {
+function checkedName(name: unknown, location: string): string {
   if (typeof name === 'string' && name !== '') return name
-  throw invalidSchema(nameFlaws(name, place)[0]!)
+  throw invalidSchema(nameFlaws(name, location)[0]!)
 }
 
-function nameFlaws(name: unknown, place: string): string[] {
+function nameFlaws(name: unknown, location: string): string[] {
   if (typeof name === 'string' && /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return []
-  return [`${place} has the name ${shown(name)}: use letters, digits and _, and do not begin with a digit`]
+  return [`${location} has the name ${shown(name)}: use letters, digits and _, and do not begin with a digit`]
 }
 
 function isPrimitive(name: string): name is PrimitiveKind {
   return (primitiveKinds as readonly string[]).includes(name)
 }
 
-function required(json: JsonObject, key: string, place: string): unknown {
-  if (json[key] === undefined) throw invalidSchema(`${place} needs "${key}"`)
+function required(json: JsonObject, key: string, location: string): unknown {
+  if (json[key] === undefined) throw invalidSchema(`${location} needs "${key}"`)
   return json[key]
 }
 
-function stringsOf(value: unknown, key: string, place: string): string[] {
+function stringsOf(value: unknown, key: string, location: string): string[] {
   if (Array.isArray(value) && value.every((each) => typeof each === 'string')) return value
-  throw invalidSchema(`${place} needs "${key}" with a list of strings, but has ${shown(value)}`)
+  throw invalidSchema(`${location} needs "${key}" with a list of strings, but has ${shown(value)}`)
 }
 
 function otherKeys(json: JsonObject, known: readonly string[]): JsonObject {

@@ -4,7 +4,7 @@ import { type Case, Cases, highest, keyOf, lowest, numberRange } from './cases.t
 import { Claims } from './claims.ts'
 import { anything } from './compile.ts'
 import { Equality } from './equality.ts'
-import { childPath, isMultiple, placeOf, type SchemaNode, typesText } from './node.ts'
+import { childPath, isMultiple, locationOf, type SchemaNode, typesText } from './node.ts'
 import { withAllOf } from './union.ts'
 import { Validator } from './validate.ts'
 
@@ -71,33 +71,33 @@ class Comparison {
 
   #compareCase(reader: SchemaNode, writer: Case, path: string): Reasons {
     this.#budget.spend(5)
-    const place = placeOf(path)
+    const location = locationOf(path)
     if (writer.parts.some((part) => this.#equality.holds(reader, part))) return []
-    if (reader.types.length === 0) return [`${place} is allowed by the writer, but not by the reader: keep it`]
+    if (reader.types.length === 0) return [`${location} is allowed by the writer, but not by the reader: keep it`]
     if (!reader.types.includes(writer.type)) {
       const type =
         writer.type === 'integer' && writer.parts.every(({ types }) => types.includes('fraction'))
           ? 'fraction'
           : writer.type
       return [
-        `${place} may be ${typesText([type])} for the writer, but only ${typesText(reader.types)} for the reader: keep the type, or list both`,
+        `${location} may be ${typesText([type])} for the writer, but only ${typesText(reader.types)} for the reader: keep the type, or list both`,
       ]
     }
     if (writer.values !== undefined) {
       const refused = writer.values.filter((value) => this.#validator.accepts(reader, value) !== true)
       if (refused.length === 0) return []
       return [
-        `${place} may be ${shown(refused).replace(/^\[|\]$/g, '')} for the writer, but not for the reader: keep allowing it`,
+        `${location} may be ${shown(refused).replace(/^\[|\]$/g, '')} for the writer, but not for the reader: keep allowing it`,
       ]
     }
     const narrowed = [...(reader.values === undefined ? [] : ['enum']), ...this.#narrowedKeywords(reader, writer)]
     const own = [
       ...narrowed.map(
         (keyword) =>
-          `${place} has a stricter "${keyword}" for the reader than for the writer: keep the writer's, or remove it`,
+          `${location} has a stricter "${keyword}" for the reader than for the writer: keep the writer's, or remove it`,
       ),
       ...[...reader.opaque.keys()].map(
-        (keyword) => `${place} uses ${keyword}, which cannot be compared here: leave this part unchanged`,
+        (keyword) => `${location} uses ${keyword}, which cannot be compared here: leave this part unchanged`,
       ),
     ]
     const inner =
@@ -229,7 +229,7 @@ class Comparison {
       const keyword = pattern === undefined ? '"additionalProperties"' : `"patternProperties" for ${shown(pattern)}`
       return isCovered
         ? []
-        : [`${placeOf(path)} has a stricter ${keyword} for the reader than for the writer: keep the writer's`]
+        : [`${locationOf(path)} has a stricter ${keyword} for the reader than for the writer: keep the writer's`]
     })
   }
 
@@ -240,7 +240,7 @@ class Comparison {
     if (oneOf) found.push(this.#findBranch(oneOf, true, writer, path))
     if (not && !this.#isDisjoint(writer, not)) {
       found.push([
-        `${placeOf(path)} has a stricter "not" for the reader than for the writer: keep the writer's, or remove it`,
+        `${locationOf(path)} has a stricter "not" for the reader than for the writer: keep the writer's, or remove it`,
       ])
     }
     if (condition) {
@@ -262,7 +262,7 @@ class Comparison {
         const overlap = isExclusive ? this.#findOverlap(branches, index, writer) : undefined
         if (overlap === undefined) return reasons
         return [
-          `${placeOf(path)} may match both branch ${index} and branch ${overlap} of the reader's oneOf: use anyOf, or give each branch a required property with its own "const"`,
+          `${locationOf(path)} may match both branch ${index} and branch ${overlap} of the reader's oneOf: use anyOf, or give each branch a required property with its own "const"`,
         ]
       }
       const isCloser = closest === undefined || reasons.length < closest.length
@@ -271,7 +271,7 @@ class Comparison {
     const keyword = isExclusive ? 'oneOf' : 'anyOf'
     return (
       closest ?? [
-        `${placeOf(path)} may be ${typesText([writer.type])} for the writer in a form that no branch of the reader's ${keyword} takes: keep the branch`,
+        `${locationOf(path)} may be ${typesText([writer.type])} for the writer in a form that no branch of the reader's ${keyword} takes: keep the branch`,
       ]
     )
   }

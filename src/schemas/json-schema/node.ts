@@ -100,6 +100,6 @@ export function childPath(path: string, name: string): string {
 }
 
 /** The subject of a message about the value at `path`. */
-export function placeOf(path: string): string {
+export function locationOf(path: string): string {
   return path === '' ? 'The value' : `Property ${path}`
 }

@@ -2,7 +2,7 @@ import { isJsonObject } from '../json-text.ts'
 import type { Budget } from '../limits.ts'
 import { canonicalJson, type SchemaNode } from './node.ts'
 
-/** The place whose `const` or `enum` tells the branches apart: a property's name, or null for the value itself. */
+/** The part whose `const` or `enum` tells the branches apart: a property's name, or null for the value itself. */
 type Tag = string | null
 
 /**

@@ -1,7 +1,7 @@
 import { type JsonObject, numberOf } from '../json-text.ts'
 import { type Budget, checkDepth } from '../limits.ts'
 import { shown } from '../refusal.ts'
-import { canonicalJson, childPath, isMultiple, placeOf, type SchemaNode, typesText, valueTypeOf } from './node.ts'
+import { canonicalJson, childPath, isMultiple, locationOf, type SchemaNode, typesText, valueTypeOf } from './node.ts'
 import { Patterns } from './patterns.ts'
 import { Union } from './union.ts'
 
@@ -37,7 +37,7 @@ export class Validator {
     checkDepth(depth, 'The data')
     this.skippedCount += node.opaque.size
     const expected = this.#expectation(node, value)
-    if (expected !== undefined) return `${placeOf(path)} is ${brief(value)}: expected ${expected}`
+    if (expected !== undefined) return `${locationOf(path)} is ${brief(value)}: expected ${expected}`
     const type = valueTypeOf(value)
     if (type === 'array' || type === 'object') {
       const inner =
@@ -86,7 +86,7 @@ export class Validator {
       const { length } = items.filter((item) => this.problem(contains, item, path, depth) === undefined)
       expected ??= countExpectation(length, node.minContains, node.maxContains, 'items that match "contains"')
     }
-    return expected && `${placeOf(path)} is a list of ${items.length}: expected ${expected}`
+    return expected && `${locationOf(path)} is a list of ${items.length}: expected ${expected}`
   }
 
   #propertyProblem(node: SchemaNode, object: JsonObject, path: string, depth: number): string | undefined {
@@ -109,7 +109,7 @@ export class Validator {
       if (problem !== undefined) return problem
     }
     const expected = countExpectation(names.length, node.minProperties, node.maxProperties, 'properties')
-    return expected && `${placeOf(path)} has ${names.length} properties: expected ${expected}`
+    return expected && `${locationOf(path)} has ${names.length} properties: expected ${expected}`
   }
 
   /** The subschemas of `node` that apply to a property. `withUncertain` adds those that depend on a skipped pattern. */
@@ -145,14 +145,14 @@ export class Validator {
       const matchCount = problems.filter((problem) => problem === undefined).length
       if (matchCount === 0) {
         const closest = branches.findIndex(({ types }) => types.includes(valueTypeOf(value)))
-        return problems[Math.max(closest, 0)] ?? `${placeOf(path)} matches no branch of ${keyword}`
+        return problems[Math.max(closest, 0)] ?? `${locationOf(path)} matches no branch of ${keyword}`
       }
       if (keyword === 'oneOf' && matchCount > 1 && isCertain()) {
-        return `${placeOf(path)} matches ${matchCount} branches of oneOf: expected exactly one`
+        return `${locationOf(path)} matches ${matchCount} branches of oneOf: expected exactly one`
       }
     }
     if (node.not && problemOf(node.not) === undefined && isCertain())
-      return `${placeOf(path)} matches the schema under "not"`
+      return `${locationOf(path)} matches the schema under "not"`
     if (node.condition === undefined) return undefined
     const { test, ifValid, ifInvalid } = node.condition
     if (problemOf(test) !== undefined) return problemOf(ifInvalid)

@@ -44,18 +44,18 @@ function* fieldReasons(reader: DescMessage, writer: DescMessage): Generator<stri
   for (const read of reader.fields) {
     const written = writtenFields.get(read.number)
     if (isRequired(read) && !(written && isRequired(written))) {
-      yield `${placeOf(read)} is required by the reader, but not by the writer: make it optional`
+      yield `${locationOf(read)} is required by the reader, but not by the writer: make it optional`
     }
     if (written === undefined) continue
     if (typeText(read, encodingOf) !== typeText(written, encodingOf)) {
-      yield `${placeOf(read)} is ${typeText(read)} for the reader and ${typeText(written)} for the writer: keep the type, or use a new number`
+      yield `${locationOf(read)} is ${typeText(read)} for the reader and ${typeText(written)} for the writer: keep the type, or use a new number`
     } else if (written.fieldKind === 'list' && written.packed && read.fieldKind !== 'list') {
-      yield `${placeOf(read)} is a packed list for the writer and a single value for the reader: keep it repeated, or use a new number`
+      yield `${locationOf(read)} is a packed list for the writer and a single value for the reader: keep it repeated, or use a new number`
     }
   }
   for (const written of writer.fields) {
     if (isRequired(written) && !readFields.has(written.number)) {
-      yield `${placeOf(written)} is required by the writer, and the reader lacks it: keep the field`
+      yield `${locationOf(written)} is required by the writer, and the reader lacks it: keep the field`
     }
   }
 }
@@ -70,7 +70,7 @@ function* oneofReasons(reader: DescMessage, writer: DescMessage): Generator<stri
     for (const field of kept === undefined ? [] : fields) {
       // A field that has only moved is still read.
       if (readFields.has(field.number)) continue
-      yield `${placeOf(field)} is in oneof ${name} for the writer, and the reader lacks it: keep the field`
+      yield `${locationOf(field)} is in oneof ${name} for the writer, and the reader lacks it: keep the field`
     }
   }
   for (const { name, fields } of reader.oneofs) {
@@ -106,6 +106,6 @@ function byNumber({ fields }: DescMessage): ReadonlyMap<number, DescField> {
   return new Map(fields.map((field) => [field.number, field]))
 }
 
-function placeOf({ parent, name, number }: DescField): string {
+function locationOf({ parent, name, number }: DescField): string {
   return `Field ${parent.typeName}.${name} (number ${number})`
 }

@@ -107,7 +107,7 @@ export class CustomOptions {
       this.#spend(data.length + options.$unknown.length)
       if (no < firstCustomNumber || this.#registry.getExtensionFor(schema, no) !== undefined) continue
       this.#problems.push(
-        `The option with the number ${no} ${placeOf(scope)} is unknown: add a reference to the file that defines it`,
+        `The option with the number ${no} ${locationOf(scope)} is unknown: add a reference to the file that defines it`,
       )
     }
     return extensionsOf(options, schema, this.#registry).flatMap((extension) => {
@@ -133,7 +133,7 @@ export class CustomOptions {
     } catch (error) {
       if (error instanceof RefusalError) throw error
       this.#problems.push(
-        `The option ${name} ${placeOf(scope)} does not fit its definition: ${messageOf(error).slice(0, 300)}`,
+        `The option ${name} ${locationOf(scope)} does not fit its definition: ${messageOf(error).slice(0, 300)}`,
       )
       return undefined
     }
@@ -191,6 +191,6 @@ function widestOptionMessage(registry: Registry): number {
   return [...messages].reduce((most, { fields }) => Math.max(most, fields.length), 0)
 }
 
-function placeOf(scope: string): string {
+function locationOf(scope: string): string {
   return `in ${scope || 'the file'}`
 }

@@ -38,9 +38,9 @@ class Linker {
     this.#linkScope(proto.package, proto.messageType, proto.enumType, proto.extension)
     for (const service of proto.service) {
       for (const method of service.method) {
-        const place = `Method ${service.name}.${method.name}`
-        method.inputType = this.#resolve(method, method.inputType, proto.package, place, true)
-        method.outputType = this.#resolve(method, method.outputType, proto.package, place, true)
+        const location = `Method ${service.name}.${method.name}`
+        method.inputType = this.#resolve(method, method.inputType, proto.package, location, true)
+        method.outputType = this.#resolve(method, method.outputType, proto.package, location, true)
       }
     }
   }
@@ -81,8 +81,8 @@ class Linker {
 
   #linkField(field: FieldDescriptorProto, scope: string): void {
     if (field.typeName === '') return
-    const place = `Field ${qualified(scope, field.name)}`
-    field.typeName = this.#resolve(field, field.typeName, scope, place, false)
+    const location = `Field ${qualified(scope, field.name)}`
+    field.typeName = this.#resolve(field, field.typeName, scope, location, false)
     const definition = this.#definitions.get(field.typeName.slice(1)) as DescriptorProto | EnumDescriptorProto
     const isEnum = 'value' in definition
     if (field.type !== fieldTypes.group) field.type = isEnum ? fieldTypes.enum : fieldTypes.message
@@ -90,13 +90,13 @@ class Linker {
     this.#budget.spend(isEnum ? definition.value.length >> 4 : 0)
     if (!isEnum || !definition.value.some(({ name }) => name === field.defaultValue)) {
       throw invalidSchema(
-        `${place} has the default ${field.defaultValue}, which is no value of ${field.typeName.slice(1)}`,
+        `${location} has the default ${field.defaultValue}, which is no value of ${field.typeName.slice(1)}`,
       )
     }
   }
 
   /** Looks from the innermost scope outwards. The first scope that has the name's first part decides. */
-  #resolve(element: object, written: string, scope: string, place: string, needsMessage: boolean): string {
+  #resolve(element: object, written: string, scope: string, location: string, needsMessage: boolean): string {
     let fullName = written.replace(/^\./, '')
     const [first = '', second] = written.split('.')
     for (let outer = scope; first !== '' && outer !== ''; outer = parentOf(outer)) {
@@ -108,10 +108,10 @@ class Linker {
     }
     const definition = this.#definitions.get(fullName) ?? 'package'
     if (definition === 'package') {
-      throw invalidSchema(`${place} has the unknown type ${shown(written)}: define it, or import the file that does`)
+      throw invalidSchema(`${location} has the unknown type ${shown(written)}: define it, or import the file that does`)
     }
     if (needsMessage && 'value' in definition)
-      throw invalidSchema(`${place} names the enum ${fullName}: expected a message`)
+      throw invalidSchema(`${location} names the enum ${fullName}: expected a message`)
     const { writtenNames } = this.#file
     writtenNames.set(element, (writtenNames.get(element) ?? new Map<string, string>()).set(`.${fullName}`, written))
     return `.${fullName}`
@@ -164,15 +164,15 @@ class Linker {
     const numbers = new Map<number, string>()
     for (const { name, number } of members) {
       this.#budget.spend(reservedRanges.length >> 4)
-      const place = `${noun} ${owner}.${name}`
-      const taken = `${place} has a name that is already used or reserved: rename it`
+      const location = `${noun} ${owner}.${name}`
+      const taken = `${location} has a name that is already used or reserved: rename it`
       if (names.has(name)) throw invalidSchema(taken)
       if (reserved.has(name)) this.#file.flaws.push(taken)
       if (numbers.has(number) && !allowsAliases) {
-        this.#file.flaws.push(`${place} has the number ${number}, as ${numbers.get(number)} does: give it another`)
+        this.#file.flaws.push(`${location} has the number ${number}, as ${numbers.get(number)} does: give it another`)
       }
       if (reservedRanges.some(({ start, end }) => number >= start && number <= end)) {
-        this.#file.flaws.push(`${place} has the reserved number ${number}: give it another`)
+        this.#file.flaws.push(`${location} has the reserved number ${number}: give it another`)
       }
       names.add(name)
       numbers.set(number, name)

@@ -256,16 +256,16 @@ test.each<[string, (text: string) => string]>([
     const text = edit(cluster.read('kafka-1/node.properties'))
     writeFileSync(cluster.path('kafka-1/node.properties'), text)
     writeFileSync(cluster.path('cluster.properties'), 'log.retention.hours=24\ndefault.replication.factor=2')
-    const { settings, places } = readWanted(cluster.path()).machines[0]!
+    const { settings, locations } = readWanted(cluster.path()).machines[0]!
     const indexOf = (file: string, key: string) => file.split('\n').findLastIndex((line) => line.includes(key))
     expect(parseConfig({ file: settings }).values).toMatchObject({
       logRetentionHours: 2160,
       defaultReplicationFactor: 2,
     })
-    expect(places![indexOf(settings, 'retention')]).toBe(
+    expect(locations![indexOf(settings, 'retention')]).toBe(
       `kafka-1/node.properties line ${indexOf(text, 'retention') + 1}`,
     )
-    expect(places![indexOf(settings, 'replication.factor')]).toBe('cluster.properties line 2')
+    expect(locations![indexOf(settings, 'replication.factor')]).toBe('cluster.properties line 2')
     await cluster.init('--replace 192.0.2.2 kafka-4')
     expect(cluster.read('kafka-1/node.properties')).toContain('kafka-4:9093')
     await cluster.init('--replace kafka-1 kafka-5')

@@ -108,11 +108,14 @@ test('a new leader reports no latest offset to clients or metrics until its paus
   const options = { platform: createRealPlatform(), bootstrapServers: near.address, timeoutMs: 60_000 }
   const cluster = await Cluster.connect({ ...options, onWaiting: waiting.resolve })
   onTestFinished(() => cluster.close())
-  const places = topics.map(({ name }) => ({ topic: name, partition: 0 }))
-  const ends = listOffsets(cluster, places, latest)
+  const topicPartitions = topics.map(({ name }) => ({ topic: name, partition: 0 }))
+  const ends = listOffsets(cluster, topicPartitions, latest)
   // The console probes, which gives an error for each partition after a while.
   const notAvailable = { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
-  expect([...(await probeOffsets(cluster, places, latest)).values()]).toMatchObject([notAvailable, notAvailable])
+  expect([...(await probeOffsets(cluster, topicPartitions, latest)).values()]).toMatchObject([
+    notAvailable,
+    notAvailable,
+  ])
   expect(await waiting.promise).toMatch(/high watermark/)
   frozen.resume()
   expect([...(await ends).values()]).toEqual([2, 2])

@@ -12,7 +12,7 @@ import { createRealPlatform } from '../../../src/platform/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { callConsole, commit, write } from '../../support/http/console.ts'
 
-const patiently = { timeout: 60_000 }
+const retryingWhileBusy = { timeout: 60_000 }
 const many = Array.from({ length: 60 }, (_, n) => `many-${10 + n}`)
 let broker: Broker
 let url: string
@@ -41,7 +41,7 @@ test('the console sorts all topics, and not only those of a page', async () => {
   await callConsole(url, 'addPartitions', { topic: 'many-67', partitions: 3 })
   const first = async (sort: string) =>
     (await callConsole(url, 'topics', { filter: 'many', sort, isDescending: true })).rows[0]?.name
-  await expect.poll(() => first('partitions'), patiently).toBe('many-67')
+  await expect.poll(() => first('partitions'), retryingWhileBusy).toBe('many-67')
   expect([await first('name'), await first('bytes'), await first('messages')]).toEqual([
     'many-69',
     'many-68',
@@ -65,7 +65,7 @@ test('the console lists the groups that commit in a topic or are assigned to it,
   await consumer.subscribe({ topic: 'read' })
   await consumer.run({ autoCommit: false, eachMessage: async () => undefined })
   await expect
-    .poll(async () => (await callConsole(url, 'groups', { topic: 'read' })).rows, patiently)
+    .poll(async () => (await callConsole(url, 'groups', { topic: 'read' })).rows, retryingWhileBusy)
     .toMatchObject([
       { groupId: 'both', lag: 3 },
       { groupId: 'fresh', lag: null },
@@ -109,8 +109,8 @@ test("the console's search shows a match beyond the preview, finds a binary key,
 test('the console shows the headers and the beginning of a 5 MB message, and downloads all of it', async () => {
   const value = Buffer.alloc(5_000_000, '\xff\x01', 'latin1')
   await write(broker, 'huge', [{ valueBase64: value.toString('base64'), headers: { kind: 'scan' } }])
-  const place = { topic: 'huge', partition: 0, offset: 0 }
-  expect(await callConsole(url, 'message', place)).toMatchObject({
+  const topicPartition = { topic: 'huge', partition: 0, offset: 0 }
+  expect(await callConsole(url, 'message', topicPartition)).toMatchObject({
     isCut: true,
     valueBytes: 5_000_000,
     valueBase64: value.subarray(0, 16_384).toString('base64'),
@@ -119,7 +119,7 @@ test('the console shows the headers and the beginning of a 5 MB message, and dow
   const response = await fetch(`${url}api/download`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ ...place, part: 'value' }),
+    body: JSON.stringify({ ...topicPartition, part: 'value' }),
   })
   expect(value.equals(Buffer.from(await response.arrayBuffer()))).toBe(true)
 })
@@ -159,18 +159,18 @@ test('the console measures replicas on other brokers, and leaves out what it can
       [0, 1, 2].map((partition) => ({ partition, value: 'x'.repeat(1000) })),
     )
   const usage = () => callConsole(address, 'topicUsage')
-  await expect.poll(usage, patiently).toMatchObject([{ messages: 3 }, { messages: 3 }])
+  await expect.poll(usage, retryingWhileBusy).toMatchObject([{ messages: 3 }, { messages: 3 }])
   const bytes = (await usage())[1]!.bytes!
   expect(bytes).toBeGreaterThan(3000)
   await expect
-    .poll(async () => (await callConsole(address, 'topic', { topic: 'copied' })).diskBytes, patiently)
+    .poll(async () => (await callConsole(address, 'topic', { topic: 'copied' })).diskBytes, retryingWhileBusy)
     .toBe(3 * bytes)
   const { directories } = await callConsole(address, 'disks')
   expect(directories.map((each) => [each.brokerId, each.bytes])).toEqual([1, 2, 3].map((id) => [id, (4 * bytes) / 3]))
 
   const { nodeId } = await callConsole(address, 'status')
   await cluster.node((nodeId % 3) + 1).stop()
-  await expect.poll(usage, patiently).toMatchObject([
+  await expect.poll(usage, retryingWhileBusy).toMatchObject([
     { messages: 3, bytes },
     { messages: null, bytes: null },
   ])
@@ -208,7 +208,7 @@ test('topics with jobs are queues before their first worker, and other topics ar
   const address = await broker.console()
   expect((await callConsole(address, 'queues')).uncheckedCount).toBeGreaterThan(0)
   await expect
-    .poll(() => callConsole(address, 'queues'), patiently)
+    .poll(() => callConsole(address, 'queues'), retryingWhileBusy)
     .toMatchObject({
       rows: [
         { groupId: 'workers', counts: { topic: 'failing', failed: 1, progress: { done: 0, failed: 1 } } },
@@ -229,7 +229,7 @@ test("a queue's done jobs are summed over the leaders of its partitions", async 
   )
   const address = await cluster.console()
   await expect
-    .poll(async () => (await callConsole(address, 'queue', { group: 'workers' })).topics, patiently)
+    .poll(async () => (await callConsole(address, 'queue', { group: 'workers' })).topics, retryingWhileBusy)
     .toMatchObject([{ failed: null, progress: { done: 8, failed: 1, longestLockMs: 0 } }])
 })
 

@@ -231,9 +231,9 @@ test('a group skips no new record after a restore into a topic that has lost its
 test('the doctor finds a queue whose state is ahead of its partition', async () => {
   const broker = await started({ topics: ['jobs'] })
   const client = await clientOf(broker)
-  const place = { topic: 'jobs', partition: 0 }
-  await alterShareOffsets(client, 'workers', [{ ...place, newOffset: 0 }])
-  await new ShareStates(client).write('workers', { ...place, startOffset: 7, states: [] })
+  const topicPartition = { topic: 'jobs', partition: 0 }
+  await alterShareOffsets(client, 'workers', [{ ...topicPartition, newOffset: 0 }])
+  await new ShareStates(client).write('workers', { ...topicPartition, startOffset: 7, states: [] })
   const report = await on(broker, 'doctor', 1)
   expect(report).toContain('Group workers skips the next jobs in jobs-0')
   await on(broker, /rookery (groups reset-offsets .*? --execute)/.exec(report.replaceAll(/\s+/g, ' '))![1]!)

@@ -16,7 +16,7 @@ const registriesOf = (cluster: Cluster) =>
   cluster.nodes.map(({ schemaRegistryUrl }) => new RegistryClient(schemaRegistryUrl, { agent: false }))
 
 /** Repeats a request after a failure that a failover may cause: a broken connection, or status 500. */
-async function patiently(registry: RegistryClient, line: string, body?: unknown) {
+async function retryingWhileBusy(registry: RegistryClient, line: string, body?: unknown) {
   let response: { status: number; text: string } | undefined
   const isAnswered = async () => {
     response = await registry.send(line, body).catch(() => undefined)
@@ -32,13 +32,13 @@ test(
   async () => {
     await using cluster = await startCluster({ schemaRegistry: true })
     const registries = registriesOf(cluster)
-    await patiently(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
+    await retryingWhileBusy(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
     const acknowledged: { node: number; subject: string; version: number; id: number; schema: string }[] = []
     let isOver = false
     const writers = registries.map(async (registry, node) => {
       for (let n = 0; !isOver; n++) {
         const body = avroRecord(`node${node}_${n}`)
-        const { subject, version, id } = await patiently(registry, `POST /subjects/s${n % 2}/versions`, body)
+        const { subject, version, id } = await retryingWhileBusy(registry, `POST /subjects/s${n % 2}/versions`, body)
         acknowledged.push({ node, subject, version, id, ...body })
         // Another node must know it at once. It may be down, but it must not say "not found".
         const other = await registries[(node + 1) % 3]!.send(`GET /schemas/ids/${id}`).catch(() => undefined)
@@ -70,7 +70,7 @@ test(
     const expected = acknowledged.map(line).sort()
     // Every registration was repeated until it was acknowledged, so the registry has nothing else either.
     for (const registry of registries)
-      expect((await patiently(registry, 'GET /schemas')).map(line).sort()).toEqual(expected)
+      expect((await retryingWhileBusy(registry, 'GET /schemas')).map(line).sort()).toEqual(expected)
     expect(new Set(acknowledged.map(({ id }) => id)).size).toBe(expected.length)
     expect(new Set(acknowledged.map(({ subject, version }) => `${subject} ${version}`)).size).toBe(expected.length)
   },
@@ -83,19 +83,19 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
   const registries = registriesOf(cluster)
   const far = registries[(await cluster.waitForLeader('orders', 0, patience)).id % 3]!
   const register = async (registry: RegistryClient) =>
-    (await patiently(registry, 'POST /subjects/orders-value/versions', avroRecord('a'))).id
+    (await retryingWhileBusy(registry, 'POST /subjects/orders-value/versions', avroRecord('a'))).id
   const first = await register(far)
   await cluster.produce('orders', { value: withSchemaId(first) }, patience)
   await expect(cluster.produce('orders', { value: withSchemaId(first + 1) }, patience)).rejects.toThrow(/orders-value/)
 
-  for (const registry of registries) await patiently(registry, `GET /schemas/ids/${first}`)
+  for (const registry of registries) await retryingWhileBusy(registry, `GET /schemas/ids/${first}`)
   await cluster.reset({ schemas: true })
   for (const registry of registries) expect(await registry.error(`GET /schemas/ids/${first}`)).toMatch(/^40403 /)
 
   const id = await register(far)
   expect(id).toBe(first + 1)
   const survivor = (await cluster.waitForLeader('_schemas', 0, patience)).id % 3
-  await patiently(registries[survivor]!, `GET /schemas/ids/${id}`)
+  await retryingWhileBusy(registries[survivor]!, `GET /schemas/ids/${id}`)
   await Promise.all(cluster.nodes.filter((_, i) => i !== survivor).map((node) => node.kill()))
   expect(await registries[survivor]!.call(`GET /schemas/ids/${id}`)).toMatchObject(avroRecord('a'))
   expect(await registries[survivor]!.register('orders-value', avroRecord('a'))).toBe(id)
@@ -104,16 +104,16 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
 test('a leader that was paused and replaced does not answer from its old state', { tags: 'long' }, async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   const registries = registriesOf(cluster)
-  await patiently(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
+  await retryingWhileBusy(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
   await cluster.waitForInSync(patience)
   const leader = await cluster.waitForLeader('_schemas', 0, patience)
   const [own, other] = [registries[leader.id - 1]!, registries[leader.id % 3]!]
-  const { id } = await patiently(own, 'POST /subjects/s/versions', avroRecord('a'))
+  const { id } = await retryingWhileBusy(own, 'POST /subjects/s/versions', avroRecord('a'))
   leader.pause()
   cluster.isolate(leader.id)
   await until(() => ![undefined, leader.id].includes(cluster.leaderOf('_schemas', 0)), 'another node leads')
-  await patiently(other, 'POST /subjects/s/versions', avroRecord('b'))
-  const versions = patiently(own, 'GET /subjects/s/versions')
+  await retryingWhileBusy(other, 'POST /subjects/s/versions', avroRecord('b'))
+  const versions = retryingWhileBusy(own, 'GET /subjects/s/versions')
   leader.resume()
   // These need no leader. They give the node the time for a wrong answer, before it can learn of its successor.
   for (let count = 0; count < 10; count++) await own.call(`GET /schemas/ids/${id}`)
@@ -124,13 +124,13 @@ test('a leader that was paused and replaced does not answer from its old state',
 test('a broker that missed an unclean election drops the lost schemas, although the log is as long as before', async () => {
   await using cluster = await startCluster({ brokers: 2, controllers: 1, schemaRegistry: true })
   const registries = registriesOf(cluster)
-  await patiently(registries[0]!, 'POST /subjects/first/versions', avroRecord('a'))
+  await retryingWhileBusy(registries[0]!, 'POST /subjects/first/versions', avroRecord('a'))
   await cluster.waitForInSync(patience)
   const leader = await cluster.waitForLeader('_schemas', 0, patience)
   const follower = cluster.nodes[2 - leader.id]!
   const [own, other] = [registries[leader.id - 1]!, registries[follower.id - 1]!]
   await follower.stop()
-  await patiently(own, 'POST /subjects/lost/versions', avroRecord('b'))
+  await retryingWhileBusy(own, 'POST /subjects/lost/versions', avroRecord('b'))
   const consoleUrl = await cluster.console()
   const shownSubjects = async () => (await callConsole(consoleUrl, 'subjects')).list.rows.map(({ subject }) => subject)
   expect(await shownSubjects()).toEqual(['first', 'lost'])
@@ -139,10 +139,10 @@ test('a broker that missed an unclean election drops the lost schemas, although 
   await until(() => cluster.leaderOf('_schemas', 0) === undefined, 'the partition has no leader')
   const client = await clientOf({ bootstrapServers: cluster.brokers[follower.id - 1]! })
   await electLeaders(client, 'unclean', [{ topic: '_schemas', partition: 0 }])
-  const { id } = await patiently(other, 'POST /subjects/new/versions', avroRecord('c'))
+  const { id } = await retryingWhileBusy(other, 'POST /subjects/new/versions', avroRecord('c'))
   cluster.healLinks()
   await cluster.waitForInSync(patience)
-  const found = [await patiently(own, 'GET /subjects'), await patiently(own, `GET /schemas/ids/${id}`)]
+  const found = [await retryingWhileBusy(own, 'GET /subjects'), await retryingWhileBusy(own, `GET /schemas/ids/${id}`)]
   expect(found).toMatchObject([['first', 'new'], avroRecord('c')])
   expect(await shownSubjects()).toEqual(['first', 'new'])
 })
@@ -151,13 +151,13 @@ test('a broker does not parse the schemas again after a clean change of leader',
   await using cluster = await startCluster({ brokers: 2, controllers: 1, schemaRegistry: true })
   const registries = registriesOf(cluster)
   for (const [index, name] of ['a', 'b'].entries())
-    await patiently(registries[index]!, `POST /subjects/${name}/versions`, avroRecord(name))
+    await retryingWhileBusy(registries[index]!, `POST /subjects/${name}/versions`, avroRecord(name))
   await cluster.waitForInSync(patience)
   const leader = await cluster.waitForLeader('_schemas', 0, patience)
   const other = registries[2 - leader.id]!
-  await patiently(other, 'GET /subjects')
+  await retryingWhileBusy(other, 'GET /subjects')
   await leader.stop()
   using apply = vi.spyOn(SchemaState.prototype, 'apply')
-  expect(await patiently(other, 'GET /subjects')).toEqual(['a', 'b'])
+  expect(await retryingWhileBusy(other, 'GET /subjects')).toEqual(['a', 'b'])
   expect(apply).not.toHaveBeenCalled()
 })

@@ -63,19 +63,24 @@ export class Sender {
   async send(samples: number): Promise<void> {
     const inputs = [...this.#batchInputs(), ...this.#settingInputs(), ...this.#otherApiInputs()]
     for (const [title, conversation] of Object.entries(conversations)) {
-      const places = new Map<string, number>()
-      const vary: Vary = (place, usual, boundaries) => {
-        places.set(place, boundaries().length)
+      const topicPartitions = new Map<string, number>()
+      const vary: Vary = (topicPartition, usual, boundaries) => {
+        topicPartitions.set(topicPartition, boundaries().length)
         return usual
       }
       // A conversation that fails by itself would store nothing.
       expect(await this.#play({ conversation, vary }), title).toEqual([])
-      for (const [place, length] of places) {
+      for (const [topicPartition, length] of topicPartitions) {
         const all = Array.from({ length }, (_, index) => index)
-        const isName = !place.includes('.')
-        const isUsed = [...places.keys()].some((each) => each.endsWith(`.${place}`)) || place === 'clientId'
+        const isName = !topicPartition.includes('.')
+        const isUsed =
+          [...topicPartitions.keys()].some((each) => each.endsWith(`.${topicPartition}`)) ||
+          topicPartition === 'clientId'
         for (const index of isName && isUsed ? all : this.#shuffled(all).slice(0, samples)) {
-          inputs.push({ conversation, vary: (at, usual, boundaries) => (at === place ? boundaries()[index] : usual) })
+          inputs.push({
+            conversation,
+            vary: (at, usual, boundaries) => (at === topicPartition ? boundaries()[index] : usual),
+          })
         }
       }
     }
@@ -122,8 +127,10 @@ export class Sender {
           await this.#shuffled(Object.values(conversations))[0]!(talk)
           await talk.ask(api.name as keyof typeof apis, {}, min + random.int(max - min + 1))
         },
-        vary: (place, usual, boundaries) =>
-          place.includes(` ${api.name} `) && random.int(5) === 0 ? (this.#shuffled(boundaries())[0] ?? usual) : usual,
+        vary: (topicPartition, usual, boundaries) =>
+          topicPartition.includes(` ${api.name} `) && random.int(5) === 0
+            ? (this.#shuffled(boundaries())[0] ?? usual)
+            : usual,
       }))
   }
 

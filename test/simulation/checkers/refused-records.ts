@@ -26,10 +26,10 @@ export class RefusedRecords implements Checker {
     }
   }
 
-  #see(value: string, place: Pick<SentBatch, 'topic' | 'partition'>): void {
+  #see(value: string, topicPartition: Pick<SentBatch, 'topic' | 'partition'>): void {
     const errorCode = this.#refused.get(value)
-    if (errorCode !== undefined) fail(`${value} was refused with error ${errorCode} and is there`, place)
-    if (this.#bad.has(value)) fail(`${value} breaks the rules and is there`, place)
+    if (errorCode !== undefined) fail(`${value} was refused with error ${errorCode} and is there`, topicPartition)
+    if (this.#bad.has(value)) fail(`${value} breaks the rules and is there`, topicPartition)
   }
 }
 

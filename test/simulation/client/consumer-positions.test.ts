@@ -5,14 +5,14 @@ import { consumerStage, numbers, protocols } from './consumer-stage.ts'
 
 // Positions that no longer exist, and reading without a group.
 
-const place = { topic: 'orders', partition: 0 }
+const topicPartition = { topic: 'orders', partition: 0 }
 
 describe('an offset out of range', () => {
   async function stageWithGap() {
     const stage = await consumerStage()
     await stage.send(10)
-    await stage.run(commitOffsets(stage.admin, 'billing', [{ ...place, offset: 2, metadata: null }]))
-    await stage.run(deleteRecords(stage.admin, [{ ...place, beforeOffset: 5 }]))
+    await stage.run(commitOffsets(stage.admin, 'billing', [{ ...topicPartition, offset: 2, metadata: null }]))
+    await stage.run(deleteRecords(stage.admin, [{ ...topicPartition, beforeOffset: 5 }]))
     return stage
   }
 

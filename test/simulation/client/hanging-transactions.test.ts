@@ -12,7 +12,7 @@ import { transactionsTopic } from '../../../src/config/index.ts'
 import { apis, buildBatch } from '../../../src/protocol/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
-const places = [{ topic: 'orders', partition: 0 }]
+const topicPartitions = [{ topic: 'orders', partition: 0 }]
 const transactionalId = 'billing'
 
 /** Node 1 is the coordinator, node 3 has the topic, and node 4 is the controller. */
@@ -30,9 +30,9 @@ async function setUp(settings: readonly string[] = []) {
   // Any other broker may be the one whose link is slow.
   client.controller = () => client.any()
   const moveCoordinator = async (replicas: number[]) => {
-    const place = { topic: transactionsTopic, partition: 0 }
-    await simulation.run(alterReassignments(client, [{ ...place, replicas }]))
-    await simulation.run(electLeaders(client, 'preferred', [place]))
+    const topicPartition = { topic: transactionsTopic, partition: 0 }
+    await simulation.run(alterReassignments(client, [{ ...topicPartition, replicas }]))
+    await simulation.run(electLeaders(client, 'preferred', [topicPartition]))
     await nodes.until(() => nodes.partition(transactionsTopic).leader === replicas[0])
   }
   await simulation.run(client.retrying(() => client.coordinatorOf(transactionalId, 'transaction')))
@@ -56,17 +56,17 @@ async function beginTransaction(client: Cluster): Promise<void> {
     const leader = await client.leaderOf('orders', 0)
     await leader.call(apis.Produce, { transactionalId, acks: -1, timeoutMs: 5000, topicData })
   })
-  expect(await openTransactions(client, places)).toHaveLength(1)
+  expect(await openTransactions(client, topicPartitions)).toHaveLength(1)
 }
 
 test('a running transaction does not count as hanging while its new coordinator gets its metadata late', async () => {
   const { simulation, connect, moveCoordinator } = await setUp()
   const client = await connect(3)
   await simulation.run(beginTransaction(client))
-  expect(await simulation.run(findHanging(client, places, 0))).toEqual([])
+  expect(await simulation.run(findHanging(client, topicPartitions, 0))).toEqual([])
   simulation.network.delay('n4', 'n2', 500)
   await moveCoordinator([2, 1, 3])
-  expect(await simulation.run(findHanging(client, places, 0))).toEqual([])
+  expect(await simulation.run(findHanging(client, topicPartitions, 0))).toEqual([])
 })
 
 test('a running transaction does not count as hanging because a cut-off coordinator lacks it', async () => {
@@ -74,7 +74,7 @@ test('a running transaction does not count as hanging because a cut-off coordina
   simulation.network.partition(['n1'], ['n2', 'n3', 'n4'])
   await simulation.runFor(15_000)
   await simulation.run(beginTransaction(await connect(3)))
-  const search = findHanging(await connect(1), places, 0)
+  const search = findHanging(await connect(1), topicPartitions, 0)
   await simulation.runFor(5000)
   simulation.network.healAll()
   expect(await simulation.run(search)).toEqual([])
@@ -92,5 +92,5 @@ test('the outcome of a running transaction is unknown to a user who may not desc
     createAcls(client, [{ ...ids, permission: 'allow', principal: 'User:app', host: '*', operation: 'write' }]),
   )
   await simulation.runFor(1000)
-  expect(await simulation.run(findHanging(client, places, 0))).toMatchObject([{ outcome: 'unknown' }])
+  expect(await simulation.run(findHanging(client, topicPartitions, 0))).toMatchObject([{ outcome: 'unknown' }])
 })

@@ -73,7 +73,7 @@ export class ServiceWorkload implements Workload {
     const fencers = this.#isFenced ? [{ name: 'fencer', run: () => this.#fence() }] : []
     return {
       clients: [{ name: 'input-writer', run: () => this.#write() }, ...instances, ...fencers],
-      places: Object.keys(partitionCounts).map((topic) => ({ topic, partition: 0 })),
+      topicPartitions: Object.keys(partitionCounts).map((topic) => ({ topic, partition: 0 })),
     }
   }
 
@@ -241,14 +241,14 @@ export class ServiceWorkload implements Workload {
     isReached: (cluster: Cluster, highWatermarks: number[], stableEnds: number[]) => Promise<boolean>,
   ): Promise<void> {
     const options = this.#clusterOptions('service-auditor')
-    const places = Array.from({ length: partitionCounts[topic] }, (_, partition) => ({ topic, partition }))
+    const topicPartitions = Array.from({ length: partitionCounts[topic] }, (_, partition) => ({ topic, partition }))
     const clusters: Cluster[] = []
     const ask = async () => {
       const ends: number[][] = []
       for (const [i, isolation] of (['read_uncommitted', 'read_committed'] as const).entries()) {
         clusters[i] ??= await Cluster.connect({ ...options, isolation })
-        const offsets = await listOffsets(clusters[i], places, latest)
-        ends.push(places.map(({ partition }) => offsets.get(`${topic}-${partition}`)!))
+        const offsets = await listOffsets(clusters[i], topicPartitions, latest)
+        ends.push(topicPartitions.map(({ partition }) => offsets.get(`${topic}-${partition}`)!))
       }
       return await isReached(clusters[0]!, ends[0]!, ends[1]!)
     }

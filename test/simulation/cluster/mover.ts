@@ -14,14 +14,14 @@ export async function keepMoving(client: Client, places: readonly TopicPartition
   const { random } = client.platform
   while (!client.world.isDraining) {
     await client.think(thinkMs)
-    const place = places[random.int(places.length)]!
+    const topicPartition = places[random.int(places.length)]!
     const count = fewestReplicas + random.int(nodeNames.length - fewestReplicas + 1)
     // The order matters too, because the first replica is the preferred leader.
     const replicas = shuffled(random, nodeNames.map(nodeIdOf), count)
-    if (await reassign(client, place, replicas)) client.world.history.add({ kind: 'partition-moved' })
+    if (await reassign(client, topicPartition, replicas)) client.world.history.add({ kind: 'partition-moved' })
     if (!client.chance(0.3)) continue
     await client.sleep(random.int(300))
-    if (await reassign(client, place, null)) client.world.history.add({ kind: 'move-cancelled' })
+    if (await reassign(client, topicPartition, null)) client.world.history.add({ kind: 'move-cancelled' })
   }
 }
 

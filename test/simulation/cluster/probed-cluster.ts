@@ -85,8 +85,8 @@ export class ProbedCluster {
     return this.simulation.host(`n${id}`)
   }
 
-  standingOf(id: number) {
-    return this.#coordinations.get(id)!.standing
+  brokerStateOf(id: number) {
+    return this.#coordinations.get(id)!.brokerState
   }
 
   leaderOf(topic: string, partition: number): number {

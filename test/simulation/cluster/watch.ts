@@ -148,7 +148,7 @@ export class ClusterWatch {
   leaderlessWithGaps(): TopicPartition[] {
     const image = this.#newest
     if (image === undefined || !this.hasDamage) return []
-    return placesOf(image).flatMap(({ topic, partition: { partition, leader, leaderRecoveryState } }) => {
+    return topicPartitionsOf(image).flatMap(({ topic, partition: { partition, leader, leaderRecoveryState } }) => {
       if (leader >= 0 || leaderRecoveryState !== 'recovering') return []
       const configs = image.configs.of('topic', topic.name)
       const mayHaveGaps = configs.has('mirror.source') || configs.get('cleanup.policy')?.includes('compact')
@@ -205,7 +205,7 @@ export class ClusterWatch {
   isSpare(node: string): boolean {
     if (this.#newest === undefined || this.#watched.size < nodeNames.length) return false
     const nodeId = nodeIdOf(node) as BrokerId
-    for (const { partition } of placesOf(this.#newest)) {
+    for (const { partition } of topicPartitionsOf(this.#newest)) {
       const { isr, replicas } = partition
       if (replicas.includes(nodeId) && isr.every((member) => member === nodeId)) return false
     }
@@ -247,7 +247,7 @@ export class ClusterWatch {
     const brokers = [...image.cluster.brokers()]
     const active = brokers.filter(({ fenced, inControlledShutdown }) => !fenced && !inControlledShutdown)
     if (active.length < nodeNames.length) return `${active.length} brokers are active`
-    for (const { topic, partition, key } of placesOf(image)) {
+    for (const { topic, partition, key } of topicPartitionsOf(image)) {
       const { leader, isr, replicas, addingReplicas, removingReplicas } = partition
       const isMoving = addingReplicas.length > 0 || removingReplicas.length > 0
       if (leader < 0 || isr.length < replicas.length || isMoving) {
@@ -281,7 +281,7 @@ export class ClusterWatch {
    * each replica compacts by itself, in the last record of each key. So are their producers and settings. For a cluster that is whole.
    */
   async compareLogs(): Promise<void> {
-    for (const { topic, partition: image, key } of this.#newest === undefined ? [] : placesOf(this.#newest)) {
+    for (const { topic, partition: image, key } of this.#newest === undefined ? [] : topicPartitionsOf(this.#newest)) {
       const name = `${topic.name}-${image.partition}`
       const { committed } = this.#knownOf(key)
       const sound = image.replicas.map(nodeName).filter((node) => node !== this.#damaged)
@@ -338,7 +338,7 @@ export class ClusterWatch {
   }
 
   #lookAtLeaderships({ node, nodeId }: Watched, image: MetadataImage): void {
-    for (const { topic, partition, key } of placesOf(image)) {
+    for (const { topic, partition, key } of topicPartitionsOf(image)) {
       if (partition.leader !== nodeId) continue
       const led = this.#ledAt(node, topic.name, partition)
       if (led?.log.topicId !== topic.topicId) continue
@@ -380,7 +380,7 @@ export class ClusterWatch {
   /** Whoever may come to lead has all that is committed. */
   #lookAtReplicas(): void {
     if (this.#newest === undefined) return
-    for (const { topic, partition, key } of placesOf(this.#newest)) {
+    for (const { topic, partition, key } of topicPartitionsOf(this.#newest)) {
       const { committed } = this.#knownOf(key)
       if (committed === 0) continue // which every log has
       for (const watched of this.#watched.values()) {
@@ -413,7 +413,7 @@ interface Place {
 /** Of images, which never change. */
 const places = new WeakMap<MetadataImage, readonly Place[]>()
 
-function placesOf(image: MetadataImage): readonly Place[] {
+function topicPartitionsOf(image: MetadataImage): readonly Place[] {
   const known = places.get(image)
   if (known !== undefined) return known
   const made: Place[] = []

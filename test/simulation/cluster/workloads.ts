@@ -78,7 +78,7 @@ export class RecordsWorkload implements Workload {
       ...(hasDeletions ? [{ name: 'deleter', run: () => keepDeleting(new Client(world, 'deleter'), erasable) }] : []),
       ...(hasChurn ? [named('churn', (name) => new TopicChurn(world, name, (topic) => this.topics.push(topic)))] : []),
     ]
-    return { clients, places: [...lasting.flatMap(placesOf), { topic: offsetsTopic, partition: 0 }] }
+    return { clients, places: [...lasting.flatMap(topicPartitionsOf), { topic: offsetsTopic, partition: 0 }] }
   }
 
   /** Reads everything. No node may be behind the others. */
@@ -86,13 +86,14 @@ export class RecordsWorkload implements Workload {
     const reader = new Client(this.#world, 'verifier')
     await this.#reader?.verify(reader)
     for (const topic of this.topics) {
-      for (const { partition } of placesOf(topic)) await readAll(reader, topic, partition, this.#world.watch.hasDamage)
+      for (const { partition } of topicPartitionsOf(topic))
+        await readAll(reader, topic, partition, this.#world.watch.hasDamage)
     }
     for (const committer of this.#committers) await committer.verify()
   }
 }
 
-export function placesOf({ name, partitionCount }: SimulatedTopic): TopicPartition[] {
+export function topicPartitionsOf({ name, partitionCount }: SimulatedTopic): TopicPartition[] {
   return Array.from({ length: partitionCount }, (_, partition) => ({ topic: name, partition }))
 }
 

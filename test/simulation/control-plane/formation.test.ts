@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Uuid } from '../../../src/base/index.ts'
-import { type Formation, formQuorum, type Place } from '../../../src/control-plane/raft/formation.ts'
+import { type Formation, formQuorum, type VoterAddress } from '../../../src/control-plane/raft/formation.ts'
 import { loadNodeMessages, type NodeDescription, type RpcTarget } from '../../../src/rpc/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
 import { createSocketRpc } from '../../support/fakes/socket-rpc.ts'
@@ -53,7 +53,7 @@ class NewNode {
     this.#voters = options.servers === undefined ? (options.voters ?? three) : new Map()
   }
 
-  get #places(): readonly Place[] {
+  get #voterAddresses(): readonly VoterAddress[] {
     const { servers } = this.#options
     if (servers === undefined) return [...this.#voters].map(([id, target]) => ({ id, target }))
     return servers.map((host) => ({ id: undefined, target: { host, port } }))
@@ -80,7 +80,7 @@ class NewNode {
       nodeId: this.#id,
       directoryId: this.#directoryId,
       isController: this.#options.isController ?? true,
-      places: this.#places,
+      voterAddresses: this.#voterAddresses,
       mayBeCalled: this.#options.servers?.length === 1,
       calledBy: () => this.#options.calledBy,
       incarnationId: this.#incarnationId,

@@ -19,7 +19,7 @@ test('in ZooKeeper mode, the last in-sync replica does not lead if it returns wi
 test('a change that is requested in a znode has an audit line', async () => {
   const cluster = await HandRunCluster.start({ usesZooKeeper: true })
   await cluster.createTopic('orders', [1, 2])
-  const place = { topic: 'orders', partition: 0 }
+  const topicPartition = { topic: 'orders', partition: 0 }
   const request = async (address: string, partition: object) => {
     const content = Buffer.from(JSON.stringify({ version: 1, partitions: [partition] }))
     await cluster.simulation.run(cluster.zookeeper!.withSession((session) => session.create(address, content)))
@@ -27,10 +27,10 @@ test('a change that is requested in a znode has an audit line', async () => {
     return cluster.lines.map(({ fields }) => fields).filter((fields) => fields.address === address)
   }
   const line = { part: 'audit', by: 'zookeeper', resource: 'partition orders-0' }
-  expect(await request('/admin/reassign_partitions', { ...place, replicas: [2, 1] })).toMatchObject([
+  expect(await request('/admin/reassign_partitions', { ...topicPartition, replicas: [2, 1] })).toMatchObject([
     { ...line, value: { replicas: [2, 1] } },
   ])
-  expect(await request('/admin/preferred_replica_election', place)).toMatchObject([
+  expect(await request('/admin/preferred_replica_election', topicPartition)).toMatchObject([
     { ...line, value: { election: 'preferred' } },
   ])
 })

@@ -263,13 +263,13 @@ describe('a new controller', () => {
 })
 
 describe('requests under /admin', () => {
-  const place = { topic: 'orders', partition: 0 }
+  const topicPartition = { topic: 'orders', partition: 0 }
 
   test('a reassignment outlasts its controller, and an election follows it', async () => {
     const { simulation, zookeeper, create, put, start, stop, withSession, until, partition } = await startBrokers()
     await create([1, 3])
     await stop(2)
-    await put('/admin/reassign_partitions', { version: 1, partitions: [{ ...place, replicas: [2, 1] }] })
+    await put('/admin/reassign_partitions', { version: 1, partitions: [{ ...topicPartition, replicas: [2, 1] }] })
     await until(() => partition().addingReplicas.length === 1)
     await withSession((session) => session.delete('/controller'))
     await simulation.runFor(1000)
@@ -281,7 +281,7 @@ describe('requests under /admin', () => {
     await start(2)
     await until(() => !zookeeper.json('/admin/reassign_partitions') && partition().replicas.length === 2)
     expect(partition()).toMatchObject({ replicas: [2, 1], leader: 1 })
-    await put('/admin/preferred_replica_election', { version: 1, partitions: [place] })
+    await put('/admin/preferred_replica_election', { version: 1, partitions: [topicPartition] })
     await until(() => !zookeeper.json('/admin/preferred_replica_election') && partition().leader === 2)
   })
 
@@ -290,7 +290,11 @@ describe('requests under /admin', () => {
     await create([1])
     const [before, { topics }] = [view().state, view().image]
     for (const path of ['/admin/reassign_partitions', '/admin/preferred_replica_election']) {
-      for (const partitions of ['none', [{ ...place, replicas: [9] }], [{ ...place, partition: -1, replicas: [] }]]) {
+      for (const partitions of [
+        'none',
+        [{ ...topicPartition, replicas: [9] }],
+        [{ ...topicPartition, partition: -1, replicas: [] }],
+      ]) {
         await put(path, { partitions })
         await until(() => !zookeeper.json(path))
       }

@@ -8,7 +8,7 @@ import { oldLeaderOf, oldReportOf } from '../../unit/controller/old-release.ts'
 import { brokerId, uuid } from '../../unit/metadata/support.ts'
 
 const ids = [1, 2, 3].map(brokerId)
-const place = { topicId: uuid(1), partition: 0, leaderEpoch: 3 as LeaderEpoch }
+const topicPartition = { topicId: uuid(1), partition: 0, leaderEpoch: 3 as LeaderEpoch }
 const noEpoch = -1 as LeaderEpoch
 
 /** Short logs of few epochs, so that ties and contradictions are frequent. */
@@ -51,7 +51,7 @@ type Case = (typeof cases)[number]
 
 function partitionOf({ recent }: Case): PartitionImage {
   const members = { isr: recent.slice(0, 1), elr: [], lastKnownElr: recent }
-  return { ...place, ...members, replicas: ids, leader: noLeader, leaderRecoveryState: 'recovering' } as never
+  return { ...topicPartition, ...members, replicas: ids, leader: noLeader, leaderRecoveryState: 'recovering' } as never
 }
 
 function leaderOfOldCluster(each: Case) {
@@ -61,7 +61,9 @@ function leaderOfOldCluster(each: Case) {
 function leaderOfNewController(each: Case, oldIds: readonly number[]) {
   const partition = partitionOf(each)
   const sent = each.logs.map((log, index) =>
-    oldIds.includes(index + 1) ? { ...place, ...oldReportOf(log) } : encodeReport({ ...place, ...log }),
+    oldIds.includes(index + 1)
+      ? { ...topicPartition, ...oldReportOf(log) }
+      : encodeReport({ ...topicPartition, ...log }),
   )
   return judgeCopies({
     partition,
@@ -91,7 +93,7 @@ describe('beside nodes of release 0.6', () => {
 
   test('an old controller decides on the reports of new brokers as on those of old ones', () => {
     expectNone((each) => {
-      const sent = each.logs.map((log) => encodeReport({ ...place, ...log }))
+      const sent = each.logs.map((log) => encodeReport({ ...topicPartition, ...log }))
       return oldLeaderOf(partitionOf(each), sent, each) !== leaderOfOldCluster(each)
     })
   })

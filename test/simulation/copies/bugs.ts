@@ -8,7 +8,7 @@ import type { Chunk } from '../../../src/operations/copy/batch-sink.ts'
 import { ShareGroupCopier } from '../../../src/operations/copy/share-groups.ts'
 import { TargetLog } from '../../../src/operations/copy/target-log.ts'
 import { replacing, together } from '../cluster/replacing.ts'
-import { places } from './workload.ts'
+import { topicPartitions } from './workload.ts'
 
 interface CopyBug {
   /** The result removes the bug. */
@@ -52,7 +52,7 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
       together(
         replacing(SliceSink, 'flush', async () => new Map()),
         replacing(RecordCopier, 'copy', async (copy, [topics, base, timeMs]) => {
-          const partitions = places.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
+          const partitions = topicPartitions.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
           const saved = topics.map(({ name, topicId }) => ({ name, topicId, timeMs, settings: {}, partitions }))
           return { ...(await copy(topics, base, timeMs)), saved, failed: new Map() }
         }),

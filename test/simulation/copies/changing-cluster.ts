@@ -60,7 +60,7 @@ export class ChangingCluster {
     const name = names[random.int(names.length)]!
     const life = this.#lives.findLast((each) => each.name === name && each.endMs === Number.POSITIVE_INFINITY)
     const note = (steps: Steps, value: number) => void steps.push({ value, atMs: clock.now() })
-    const place = { topic: name, partition: 0 }
+    const topicPartition = { topic: name, partition: 0 }
     const choice = random.int(40)
     cluster.forgetTopics()
     if (life === undefined) {
@@ -77,15 +77,15 @@ export class ChangingCluster {
     } else if (choice < 6) {
       // Noted first: a restore may lack these records from now on.
       note(life.starts, Math.max(last(life.starts), last(life.ends) - 4))
-      await deleteRecords(cluster, [{ ...place, beforeOffset: last(life.starts) }])
+      await deleteRecords(cluster, [{ ...topicPartition, beforeOffset: last(life.starts) }])
     } else if (choice < 11) {
-      await commitOffsets(cluster, 'billing', [{ ...place, offset: last(life.ends), metadata: '' }])
+      await commitOffsets(cluster, 'billing', [{ ...topicPartition, offset: last(life.ends), metadata: '' }])
       note(life.commits, last(life.ends))
     } else if (choice < 17 && last(life.ends) - 3 > last(life.queueStarts)) {
       const startOffset = last(life.ends) - 3
       const states = [{ firstOffset: startOffset + 1, lastOffset: startOffset + 1, deliveryState: 2, deliveryCount: 1 }]
-      await alterShareOffsets(cluster, 'workers', [{ ...place, newOffset: startOffset }])
-      await new ShareStates(cluster).write('workers', { ...place, startOffset, states })
+      await alterShareOffsets(cluster, 'workers', [{ ...topicPartition, newOffset: startOffset }])
+      await new ShareStates(cluster).write('workers', { ...topicPartition, startOffset, states })
       note(life.queueStarts, startOffset)
     } else if (choice < 19) {
       await setGroupSettings(cluster, 'workers', new Map([[settingKey, String(200 + this.#settings.length)]]))
@@ -122,13 +122,17 @@ export class ChangingCluster {
 }
 
 async function lossIn(cluster: Cluster, life: Life, timeMs: number, reportedMs: number): Promise<string | undefined> {
-  const place = { topic: life.name, partition: 0 }
+  const topicPartition = { topic: life.name, partition: 0 }
   const [start, end] = [at(life.starts, reportedMs) ?? 0, at(life.ends, timeMs) ?? 0]
-  const restoredEnd = (await endOffsets(cluster, [place])).get(partitionName(place))!
+  const restoredEnd = (await endOffsets(cluster, [topicPartition])).get(partitionName(topicPartition))!
   if (start < end) {
     const limits = { maxWaitMs: 0, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20 }
-    const fetched = await fetchRaw(await cluster.leaderOf(life.name, 0), [{ ...place, fetchOffset: start }], limits)
-    const { records } = recordsOf(fetched.get(partitionName(place))!.records ?? noBytes, place, null)
+    const fetched = await fetchRaw(
+      await cluster.leaderOf(life.name, 0),
+      [{ ...topicPartition, fetchOffset: start }],
+      limits,
+    )
+    const { records } = recordsOf(fetched.get(partitionName(topicPartition))!.records ?? noBytes, topicPartition, null)
     const values = new Map(records.map(({ offset, value }) => [offset, String(value)]))
     for (let offset = start; offset < end; offset++) {
       if (values.get(offset) !== `${life.id} ${offset}`) return `has "${values.get(offset)}" at offset ${offset}`

@@ -5,7 +5,7 @@ import { Mirror } from '../../../src/operations/mirror/index.ts'
 import { History } from '../node/history.ts'
 import { createSimulation } from '../platform/index.ts'
 import { Site } from './site.ts'
-import { places, topic, writePlain } from './workload.ts'
+import { topic, topicPartitions, writePlain } from './workload.ts'
 
 test('a mirror waits while it asks a replaced leader whose log is shorter than the copy', async () => {
   const simulation = createSimulation({ seed: 1, tracing: 'none' })
@@ -23,7 +23,7 @@ test('a mirror waits while it asks a replaced leader whose log is shorter than t
     return { follower: mirror.follower, ended: mirror.run() }
   }
   const writer = await simulation.run(source.connect(platform, others))
-  const assignment = places.map(() => [1, 2, 3])
+  const assignment = topicPartitions.map(() => [1, 2, 3])
   await simulation.run(
     createTopics(writer, [{ name: topic, partitions: -1, replicationFactor: -1, assignment, configs: {} }]),
   )
@@ -31,7 +31,7 @@ test('a mirror waits while it asks a replaced leader whose log is shorter than t
   simulation.network.partition(['s1'], ['s2', 's3'])
   await simulation.runFor(10_000)
   await simulation.run(writer.retrying(() => writePlain(writer)))
-  const ends = await simulation.run(endOffsets(writer, places))
+  const ends = await simulation.run(endOffsets(writer, topicPartitions))
   const first = await simulation.run(follow(others))
   await simulation.run(first.follower.catchUp(ends))
 

@@ -16,7 +16,15 @@ import { sleep } from '../node/world.ts'
 import { createSimulation, type Simulation, SimulationStuckError } from '../platform/index.ts'
 import { faultyStore, type Objects } from './faulty-store.ts'
 import { Site } from './site.ts'
-import { type Contents, initProducer, places, readContents, topic, writePlain, writeTransaction } from './workload.ts'
+import {
+  type Contents,
+  initProducer,
+  readContents,
+  topic,
+  topicPartitions,
+  writePlain,
+  writeTransaction,
+} from './workload.ts'
 
 const mirrorHosts = ['mirror0', 'mirror1']
 const faultsMs = 600_000
@@ -102,7 +110,7 @@ class CopyRun {
 
   async #runClients(): Promise<void> {
     await this.#retried(this.#source, async (cluster) => {
-      const wanted = { name: topic, partitions: places.length, replicationFactor: 3, configs: {} }
+      const wanted = { name: topic, partitions: topicPartitions.length, replicationFactor: 3, configs: {} }
       const { error } = (await createTopics(cluster, [wanted]))[0]!
       if (error !== undefined && error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
     })

@@ -7,7 +7,7 @@ import { noBytes, wholeBatchesOf } from '../../../src/operations/copy/raw-fetch.
 import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
 
 export const topic = 'orders'
-export const places = [0, 1].map((partition) => ({ topic, partition }))
+export const topicPartitions = [0, 1].map((partition) => ({ topic, partition }))
 const transactionalId = 'writer'
 
 async function produce(cluster: Cluster, partition: number, producer?: Omit<BatchOptions, 'records'>): Promise<number> {
@@ -26,9 +26,9 @@ async function produce(cluster: Cluster, partition: number, producer?: Omit<Batc
 /** Writes one batch, and sometimes commits its offset for a group. */
 export async function writePlain(cluster: Cluster): Promise<void> {
   const { random } = cluster.platform
-  const place = places[random.int(places.length)]!
-  const offset = await produce(cluster, place.partition)
-  if (random.int(4) === 0) await commitOffsets(cluster, 'billing', [{ ...place, offset, metadata: '' }])
+  const topicPartition = topicPartitions[random.int(topicPartitions.length)]!
+  const offset = await produce(cluster, topicPartition.partition)
+  if (random.int(4) === 0) await commitOffsets(cluster, 'billing', [{ ...topicPartition, offset, metadata: '' }])
 }
 
 /** Aborts the transaction that an earlier failure has left open. */
@@ -42,7 +42,7 @@ export async function initProducer(cluster: Cluster): Promise<{ producerId: numb
 
 export async function writeTransaction(cluster: Cluster): Promise<void> {
   const producer = await initProducer(cluster)
-  for (const { partition } of places)
+  for (const { partition } of topicPartitions)
     await produce(cluster, partition, { ...producer, baseSequence: 0, transactional: true })
   const committed = cluster.platform.random.int(3) > 0
   const coordinator = await cluster.coordinatorOf(transactionalId, 'transaction')
@@ -58,13 +58,15 @@ export interface Contents {
 const limits = { maxWaitMs: 0, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20 }
 
 export async function readContents(cluster: Cluster): Promise<Contents> {
-  const ends = await endOffsets(cluster, places)
+  const ends = await endOffsets(cluster, topicPartitions)
   const batches: string[][] = []
-  for (const place of places) {
+  for (const topicPartition of topicPartitions) {
     const lines: string[] = []
-    for (let fetchOffset = 0; fetchOffset < ends.get(partitionName(place))!; ) {
-      const leader = await cluster.leaderOf(topic, place.partition)
-      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], limits)).get(partitionName(place))!
+    for (let fetchOffset = 0; fetchOffset < ends.get(partitionName(topicPartition))!; ) {
+      const leader = await cluster.leaderOf(topic, topicPartition.partition)
+      const fetched = (await fetchRaw(leader, [{ ...topicPartition, fetchOffset }], limits)).get(
+        partitionName(topicPartition),
+      )!
       const { bytes, endOffset } = wholeBatchesOf(fetched.records ?? noBytes, fetchOffset)
       expectNoError('Fetch', bytes.length === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : fetched.errorCode)
       const view = new BatchView(bytes)

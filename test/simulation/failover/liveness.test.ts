@@ -78,7 +78,7 @@ async function run(fault: FaultName, seed: number): Promise<string[]> {
   const runFor = async (ms: number) => {
     for (let leftMs = ms; leftMs > 0; leftMs -= 100) {
       await simulation.runFor(100)
-      const steppedBack = voterIds.filter((id) => cluster.standingOf(id).steppedBackFor !== undefined)
+      const steppedBack = voterIds.filter((id) => cluster.brokerStateOf(id).steppedBackFor !== undefined)
       if (steppedBack.length > 1) violations.add(`step back: nodes ${steppedBack} at once`)
       const { partitions } = cluster.image.topics.byName('orders')!
       if (partitions.some(({ isr }) => isr.length < 2)) violations.add('ISR: fewer than a majority')

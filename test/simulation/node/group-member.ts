@@ -44,8 +44,8 @@ export class GroupMember {
     }
     await this.#leave()
     for (const topic of this.#topics) {
-      const place = { topic: topic.name, partition: 0 }
-      while (!(await fetchCommitted(this.#client, group, place))) await this.#client.think(50)
+      const topicPartition = { topic: topic.name, partition: 0 }
+      while (!(await fetchCommitted(this.#client, group, topicPartition))) await this.#client.think(50)
     }
   }
 
@@ -98,13 +98,13 @@ export class GroupMember {
   }
 
   #assign(memberIds: readonly string[]): { memberId: string; assignment: Buffer }[] {
-    const places = this.#topics.flatMap(({ name, partitionCount }) =>
+    const topicPartitions = this.#topics.flatMap(({ name, partitionCount }) =>
       Array.from({ length: partitionCount }, (_, partition) => ({ topic: name, partitions: [partition] })),
     )
     return memberIds.map((memberId, i) => ({
       memberId,
       assignment: encodeVersioned(ConsumerProtocolAssignment, 0, {
-        assignedPartitions: places.filter((_, place) => place % memberIds.length === i),
+        assignedPartitions: topicPartitions.filter((_, topicPartition) => topicPartition % memberIds.length === i),
       }),
     }))
   }
@@ -117,11 +117,11 @@ export class GroupMember {
       await this.#client.think(60)
       for (const name of partitions) {
         const separator = name.lastIndexOf('-')
-        const place = { topic: name.slice(0, separator), partition: Number(name.slice(separator + 1)) }
+        const topicPartition = { topic: name.slice(0, separator), partition: Number(name.slice(separator + 1)) }
         const offset = ++this.#committed
         const metadata = `${this.#client.name} ${offset}`
-        const code = await commitOffset(this.#client, committer, place, offset, metadata)
-        if (this.#client.chance(0.3)) await fetchCommitted(this.#client, group, place)
+        const code = await commitOffset(this.#client, committer, topicPartition, offset, metadata)
+        if (this.#client.chance(0.3)) await fetchCommitted(this.#client, group, topicPartition)
         if (code !== ErrorCode.NONE) return
       }
       const beat = await this.#client.request(

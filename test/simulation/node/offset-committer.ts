@@ -22,24 +22,24 @@ export class OffsetCommitter {
 
   async run(): Promise<void> {
     const { world } = this.#client
-    const place = { topic: this.#topic.name, partition: 0 }
+    const topicPartition = { topic: this.#topic.name, partition: 0 }
     while (!(await findCoordinator(this.#client, this.#groups[0]!))) await this.#client.think(50)
     while (!world.isDraining) {
       await this.#client.think(15)
       const offset = ++this.#committed
       const group = this.#groups[this.#client.platform.random.int(this.#groups.length)]!
       const committer = { group, memberId: '', generation: -1 }
-      const code = await commitOffset(this.#client, committer, place, offset, `commit ${offset}`)
-      if (code !== ErrorCode.NONE || this.#client.chance(0.2)) await fetchCommitted(this.#client, group, place)
+      const code = await commitOffset(this.#client, committer, topicPartition, offset, `commit ${offset}`)
+      if (code !== ErrorCode.NONE || this.#client.chance(0.2)) await fetchCommitted(this.#client, group, topicPartition)
     }
     // What is committed is there when all is quiet.
     await this.verify()
   }
 
   async verify(): Promise<void> {
-    const place = { topic: this.#topic.name, partition: 0 }
+    const topicPartition = { topic: this.#topic.name, partition: 0 }
     for (const group of this.#groups) {
-      while (!(await fetchCommitted(this.#client, group, place))) await this.#client.think(50)
+      while (!(await fetchCommitted(this.#client, group, topicPartition))) await this.#client.think(50)
     }
   }
 }

@@ -13,13 +13,13 @@ export interface Committer {
 export async function commitOffset(
   client: Client,
   { group, memberId, generation }: Committer,
-  place: { readonly topic: string; readonly partition: number },
+  topicPartition: { readonly topic: string; readonly partition: number },
   offset: number,
   metadata: string,
 ): Promise<number | undefined> {
   const { history } = client.world
   const connection = await client.connection({ group })
-  const commit: OffsetCommit = { key: keyOf(group, place), offset, metadata }
+  const commit: OffsetCommit = { key: keyOf(group, topicPartition), offset, metadata }
   history.add({ kind: 'commit-sent', commit })
   const answer = await client.requestOn(connection, apis.OffsetCommit, 7, {
     groupId: group,
@@ -27,8 +27,10 @@ export async function commitOffset(
     memberId,
     topics: [
       {
-        name: place.topic,
-        partitions: [{ partitionIndex: place.partition, committedOffset: offset, committedMetadata: metadata }],
+        name: topicPartition.topic,
+        partitions: [
+          { partitionIndex: topicPartition.partition, committedOffset: offset, committedMetadata: metadata },
+        ],
       },
     ],
   })
@@ -42,14 +44,14 @@ export async function commitOffset(
 export async function fetchCommitted(
   client: Client,
   group: string,
-  place: { readonly topic: string; readonly partition: number },
+  topicPartition: { readonly topic: string; readonly partition: number },
 ): Promise<boolean> {
   const { history } = client.world
   const connection = await client.connection({ group })
   const sentAt = history.now
   const answer = await client.requestOn(connection, apis.OffsetFetch, 6, {
     groupId: group,
-    topics: [{ name: place.topic, partitionIndexes: [place.partition] }],
+    topics: [{ name: topicPartition.topic, partitionIndexes: [topicPartition.partition] }],
   })
   const found = answer?.topics[0]?.partitions[0]
   if (answer?.errorCode !== ErrorCode.NONE || found?.errorCode !== ErrorCode.NONE) {
@@ -57,7 +59,7 @@ export async function fetchCommitted(
     return false
   }
   const { committedOffset: offset, metadata } = found
-  history.add({ kind: 'commits-fetched', key: keyOf(group, place), offset, metadata: metadata ?? '', sentAt })
+  history.add({ kind: 'commits-fetched', key: keyOf(group, topicPartition), offset, metadata: metadata ?? '', sentAt })
   return true
 }
 

@@ -9,9 +9,9 @@ import { groupOffsets, resetOffsets } from '../../../src/public-client/groups.ts
 import { confirmLeader } from '../../../src/registry/store-topic.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
-function connect({ platform }: Stage, bootstrapServers: string, isPatient = true): Promise<Cluster> {
-  const clientId = isPatient ? 'app' : undefined
-  return Cluster.connect({ platform, bootstrapServers, timeoutMs: 30_000, isPatient, clientId })
+function connect({ platform }: Stage, bootstrapServers: string, isService = true): Promise<Cluster> {
+  const clientId = isService ? 'app' : undefined
+  return Cluster.connect({ platform, bootstrapServers, timeoutMs: 30_000, isService, clientId })
 }
 
 test.for([1, 2])(
@@ -47,7 +47,7 @@ test.for([
   ['a command', false, 30_000],
 ] as const)(
   '%s makes its changes at once although its first bootstrap server is cut off (%s, %i ms)',
-  ([, isPatient, cutMs]) =>
+  ([, isService, cutMs]) =>
     onStage(
       {
         settings: [
@@ -68,8 +68,8 @@ test.for([
           (cluster: Cluster) => deleteUser(cluster, { name: 'a', credentials: [] }),
         ]
         for (const make of changes) {
-          const [cluster, startMs] = [await connect(s, 'n1,n2,n3', isPatient), s.platform.clock.monotonic()]
-          await (isPatient ? cluster.retrying(() => make(cluster)) : make(cluster))
+          const [cluster, startMs] = [await connect(s, 'n1,n2,n3', isService), s.platform.clock.monotonic()]
+          await (isService ? cluster.retrying(() => make(cluster)) : make(cluster))
           expect(s.platform.clock.monotonic() - startMs).toBeLessThan(3000)
           cluster.close()
         }

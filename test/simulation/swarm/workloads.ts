@@ -1,6 +1,6 @@
 import { metadataVersion } from '../../../src/metadata/index.ts'
 import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
-import { placesOf, type Workload } from '../cluster/workloads.ts'
+import { topicPartitionsOf, type Workload } from '../cluster/workloads.ts'
 import type { ClusterWorld } from '../cluster/world.ts'
 import { createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
@@ -25,7 +25,7 @@ export function mirrorWorkload(world: ClusterWorld): Workload {
         named('mirror', (name) => ({ run: () => copyTo(new Client(world, name, 1000), topic) })),
         named('copy-reader', (name) => new Consumer(world, name, [topic], false)),
       ]
-      return { clients, places: placesOf(topic) }
+      return { clients, topicPartitions: topicPartitionsOf(topic) }
     },
     verify: async () => ({ gaps: await readAll(new Client(world, 'copy-reader'), topic, 0, world.watch.hasDamage) }),
   }

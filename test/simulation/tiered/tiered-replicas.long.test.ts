@@ -455,12 +455,12 @@ describe('switching tiering off keeps the records on the disks, also if a replic
       await untilGivenUp(cluster)
       if (fault === 'crashes') {
         // The copy cannot finish, so the replica has time to join the ISR if its leader lets it.
-        const mend = disk.failNext({ operation: 'open', path: /-tiering-off.*log$/, code: 'EMFILE', times: Infinity })
+        const patch = disk.failNext({ operation: 'open', path: /-tiering-off.*log$/, code: 'EMFILE', times: Infinity })
         await cluster.start(1)
         await cluster.sleep(3000)
         expect((await cluster.metadata(2)).isrNodes).toEqual([2])
         cluster.kill(1)
-        mend()
+        patch()
         await cluster.start(1)
       } else {
         // The metadata log still has room, or the node would exit.

@@ -129,10 +129,10 @@ export async function initTransactional(client: Client, transactionalId: string)
 export function produceOnce(
   client: Client,
   id: number,
-  place: { topic: string; partition: number },
+  topicPartition: { topic: string; partition: number },
   timestamp: number,
 ) {
-  return produceToEach(client, id, [place.partition], timestamp, place.topic)
+  return produceToEach(client, id, [topicPartition.partition], timestamp, topicPartition.topic)
 }
 
 /** As `produceOnce`, in each of the partitions. */

@@ -3,15 +3,15 @@ import { type Cluster, earliest, type FetchedRecord, Fetcher, latest, listOffset
 
 /** The committed records of a topic by partition and offset, once no transaction is open. `cluster` has `read_committed`. */
 export async function storedRecords(cluster: Cluster, topic: string): Promise<FetchedRecord[]> {
-  const places = (await cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+  const topicPartitions = (await cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
   // The end for read_committed would leave out a transaction whose marker is still under way.
   const uncommitted = Object.assign(cluster.sibling(), { isolationLevel: 0 })
-  const ends = await listOffsets(uncommitted, places, latest).finally(() => uncommitted.close())
-  const starts = await listOffsets(cluster, places, earliest)
-  const ranges = places.map((place) => ({
-    ...place,
-    nextOffset: starts.get(partitionName(place))!,
-    endOffset: ends.get(partitionName(place))!,
+  const ends = await listOffsets(uncommitted, topicPartitions, latest).finally(() => uncommitted.close())
+  const starts = await listOffsets(cluster, topicPartitions, earliest)
+  const ranges = topicPartitions.map((topicPartition) => ({
+    ...topicPartition,
+    nextOffset: starts.get(partitionName(topicPartition))!,
+    endOffset: ends.get(partitionName(topicPartition))!,
   }))
   const records: FetchedRecord[] = []
   const onRecords = async (fetched: readonly FetchedRecord[]) => {

@@ -42,8 +42,8 @@ export class ClassicMember implements Disposable {
     return target === undefined && isFenced !== true ? 'ok' : 'rejoin'
   }
 
-  async commit(place: TopicPartition, offset: number): Promise<'ok' | 'rejoin'> {
-    const commit = { ...place, topicId: undefined, offset, leaderEpoch: -1 }
+  async commit(topicPartition: TopicPartition, offset: number): Promise<'ok' | 'rejoin'> {
+    const commit = { ...topicPartition, topicId: undefined, offset, leaderEpoch: -1 }
     return (await commitPositions(this.#coordinator, this.#protocol.identity, [commit])) === 'stale' ? 'rejoin' : 'ok'
   }
 

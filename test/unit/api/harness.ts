@@ -153,7 +153,7 @@ class FakeCoordination implements Coordination {
   readonly brokerEpoch = 1 as BrokerEpoch
   state = { mode: 'raft', controllerId: brokerId, controllerEpoch: 1 as ControllerEpoch, appliedIndex: 7 } as const
   outage: Coordination['outage']
-  standing: Coordination['standing'] = { confirmedAtMs: undefined, steppedBackFor: undefined, trouble: undefined }
+  brokerState: Coordination['brokerState'] = { confirmedAtMs: undefined, steppedBackFor: undefined, trouble: undefined }
   #nextProducerId = 1000
 
   addTopic(name: string, partitions: readonly PartitionImage[] = [partitionImage(0)]): TopicImage {

@@ -141,8 +141,8 @@ export class ReportingCluster {
     const { leader, leaderEpoch } = orders(this.image)
     const own = this.replicas.get(reporter)!
     if (!own.isUp || leader !== noLeader) return
-    const place = { topicId: uuid(1), partition: 0, leaderEpoch }
-    const report = encodeReport({ ...place, ...own.log })
+    const topicPartition = { topicId: uuid(1), partition: 0, leaderEpoch }
+    const report = encodeReport({ ...topicPartition, ...own.log })
     const request = { ...this.#runOf(reporter), reports: [report] }
     const decide = metadataRequests.reportReplicas.decide(
       request as never,

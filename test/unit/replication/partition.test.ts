@@ -241,7 +241,7 @@ test('deleteRecords() is refused by a follower, and answers a fault of the disk'
 })
 
 test.each([
-  ['is not failing after reads of a range that is being mended', new DamagedSegmentError('/data', 0, 'crc'), false],
+  ['is not failing after reads of a range that is being patched', new DamagedSegmentError('/data', 0, 'crc'), false],
   ['is failing after other storage errors', undefined, true],
 ])('a leader %s', (_, cause, isFailing) => {
   const { partition, time } = setUp()
@@ -290,12 +290,12 @@ test.each([
     const simulation = createSimulation({ seed: 1 })
     const { platform } = simulation.host('a')
     const log = await simulation.run(openLogs(platform).then((logs) => openLog(logs, { 'compression.type': 'gzip' })))
-    const place = { topic: 'orders', partition: 0 }
+    const topicPartition = { topic: 'orders', partition: 0 }
     const ports = { minInSyncReplicas: () => 1, mayJoinIsr: () => true, onIsrWanted() {}, onFault() {} }
-    const partition = new Partition({ ...place, ...ports, localId: self, platform, log, wasEmptied: false })
+    const partition = new Partition({ ...topicPartition, ...ports, localId: self, platform, log, wasEmptied: false })
     partition.applyImage(image())
     const request = {
-      ...place,
+      ...topicPartition,
       records: batchOf(1, 'tea'),
       requiredAcks: 1,
       timeoutMs: 1000,

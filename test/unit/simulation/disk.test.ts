@@ -134,12 +134,15 @@ test('the bytes of a failed sync never reach the disk, and the handle fails each
 
 const folders = ['/data/x', '/data/y'] as const
 type Folder = (typeof folders)[number]
-const place = fc.record({ folder: fc.constantFrom(...folders), name: fc.constantFrom('a', 'b', 'c') })
+const topicPartition = fc.record({ folder: fc.constantFrom(...folders), name: fc.constantFrom('a', 'b', 'c') })
 const nameSteps = fc.array(
   fc.oneof(
-    { weight: 3, arbitrary: fc.record({ kind: fc.constant('create' as const), at: place }) },
-    { weight: 3, arbitrary: fc.record({ kind: fc.constant('rename' as const), at: place, to: place }) },
-    { weight: 2, arbitrary: fc.record({ kind: fc.constant('remove' as const), at: place }) },
+    { weight: 3, arbitrary: fc.record({ kind: fc.constant('create' as const), at: topicPartition }) },
+    {
+      weight: 3,
+      arbitrary: fc.record({ kind: fc.constant('rename' as const), at: topicPartition, to: topicPartition }),
+    },
+    { weight: 2, arbitrary: fc.record({ kind: fc.constant('remove' as const), at: topicPartition }) },
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('sync' as const), folder: fc.constantFrom(...folders) }) },
   ),
   { maxLength: 14 },

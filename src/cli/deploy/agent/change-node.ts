@@ -19,15 +19,15 @@ import { messageOf } from '../../../base/index.ts'
 import type { HealthAnswer } from '../../connection/health-request.ts'
 import { DeployError, type Results } from '../host-calls.ts'
 import {
+  type Dispensability,
   decideStop,
+  dispensabilityOf,
   type Goal,
   hasReached,
   isWorse,
   judgeChange,
-  mayMend,
+  mayRestartUnready,
   type ProbeResult,
-  type Standing,
-  standingOf,
   type Trial,
 } from './decisions.ts'
 
@@ -49,10 +49,10 @@ export interface LocalHost {
 
 export interface Change {
   /** As the kinds of `Step`. */
-  readonly mode: 'start' | 'mend' | 'restart'
+  readonly mode: 'start' | 'restart-unready' | 'restart'
   readonly mustJoin: boolean
   readonly nodeId: number
-  readonly witnessId?: number | undefined
+  readonly referenceNodeId?: number | undefined
   readonly former: HealthAddress
   readonly next: HealthAddress
   readonly waitMs: number
@@ -74,7 +74,7 @@ export async function changeNode(host: LocalHost, change: Change): Promise<void>
   try {
     const hasWayBack = (await host.call('draft_change').catch(unchanged))('wayBack') !== ''
     const baseline = (await isServing(host, change)) ? await awaitSpare(host, change) : undefined
-    if (baseline === undefined && change.mode === 'mend') await awaitMend(host, change)
+    if (baseline === undefined && change.mode === 'restart-unready') await awaitUnreadyStop(host, change)
     await host.call('check_lock')
     await host.call('begin_change').catch(async (error: unknown) => {
       if (hasWayBack) await host.call('undo_change')
@@ -106,17 +106,18 @@ function unchanged(error: unknown): never {
 /** The node may have come up since the plan was made. */
 async function isServing(host: LocalHost, { mode, former }: Change): Promise<boolean> {
   if (mode === 'restart') return true
-  if (mode === 'mend') return (await awaitGoal(host, { goal: 'ready', address: former, limitMs: 10_000 })) === undefined
+  if (mode === 'restart-unready')
+    return (await awaitGoal(host, { goal: 'ready', address: former, limitMs: 10_000 })) === undefined
   if ((await unitState(host)).isRunning && (await host.health(former, false)).ok)
     throw new DeployError('The node has started meanwhile. Run the command again')
   return false
 }
 
-async function awaitMend(host: LocalHost, { former, waitMs: limitMs }: Change): Promise<void> {
+async function awaitUnreadyStop(host: LocalHost, { former, waitMs: limitMs }: Change): Promise<void> {
   const tell = problemTeller(host)
   for (const startMs = host.nowMs(); ; await host.sleep(pollMs)) {
     const report = await host.health(former, true)
-    if (mayMend(report, { waitedMs: host.nowMs() - startMs, limitMs })) return
+    if (mayRestartUnready(report, { waitedMs: host.nowMs() - startMs, limitMs })) return
     tell(report)
   }
 }
@@ -172,7 +173,7 @@ async function tryChange(
   if (miss !== undefined) return { miss }
   // A restarted node only follows, and gets in sync although it may be unable to lead.
   const probes =
-    (baseline && (await findLoss(host, change, baseline.probe))) ?? (await compareWithWitness(host, change))
+    (baseline && (await findLoss(host, change, baseline.probe))) ?? (await compareWithReference(host, change))
   if (probes !== undefined || baseline === undefined) return { probes }
   const { report: before, probe } = baseline
   return { miss: await awaitGoal(host, { goal: 'in-sync', address, limitMs: waitMs, before, probeBefore: probe }) }
@@ -194,9 +195,9 @@ async function findLoss(host: LocalHost, { nodeId, waitMs }: Change, before: Pro
   return undefined
 }
 
-async function compareWithWitness(host: LocalHost, change: Change): Promise<Trial['probes']> {
-  if (change.witnessId === undefined || !change.probes) return undefined
-  const loss = await findLoss(host, change, await host.probe(change.witnessId))
+async function compareWithReference(host: LocalHost, change: Change): Promise<Trial['probes']> {
+  if (change.referenceNodeId === undefined || !change.probes) return undefined
+  const loss = await findLoss(host, change, await host.probe(change.referenceNodeId))
   if (loss?.after.failedAt !== 'login') return loss
   // Behind NAT, a host reaches every node but its own.
   host.say(`warning: no write and read has checked this change: ${loss.after.reason}`)
@@ -260,13 +261,13 @@ export interface NodeStatus {
   /** `stalled`: the node says that it is not ready. `silent`: its process runs, but answers no health check. */
   readonly node: 'down' | 'silent' | 'stalled' | 'ready'
   /** Only for a node that is ready. */
-  readonly standing?: Standing
+  readonly dispensability?: Dispensability
 }
 
 export async function nodeStatus(host: LocalHost, address: HealthAddress): Promise<NodeStatus> {
   for (const endMs = host.nowMs() + 3000; (await unitState(host)).isRunning; await host.sleep(pollMs)) {
     const { ok, state } = await host.health(address, false)
-    if (ok) return { node: 'ready', standing: standingOf(await host.health(address, true)) }
+    if (ok) return { node: 'ready', dispensability: dispensabilityOf(await host.health(address, true)) }
     if (host.nowMs() >= endMs) return { node: state === undefined ? 'silent' : 'stalled' }
   }
   return { node: 'down' }

@@ -75,13 +75,13 @@ function hasSettled(wait: Wait): boolean {
   return wait.waitedMs >= settleMsOf(wait)
 }
 
-export type Standing = 'ailing' | 'spare' | 'needed'
+export type Dispensability = 'unhealthy' | 'spare' | 'needed'
 
-/** Ailing nodes restart first, because the others may be needed until those are cured. */
-export function standingOf(rolling: HealthAnswer): Standing {
+/** Unhealthy nodes restart first, because the others may be needed until those are cured. */
+export function dispensabilityOf(rolling: HealthAnswer): Dispensability {
   const codes = codesOf(rolling)
   if (codes.some((code) => needs.includes(code))) return 'needed'
-  return codes.some((code) => ownFaults.includes(code)) ? 'ailing' : 'spare'
+  return codes.some((code) => ownFaults.includes(code)) ? 'unhealthy' : 'spare'
 }
 
 /** One row of a table: these codes are tolerated if the condition holds. */
@@ -141,12 +141,12 @@ function stopStateOf(rolling: HealthAnswer, probe: ProbeResult, before: HealthAn
   return probe.failedAt !== undefined || codes.some((code) => ownFaults.includes(code)) ? 'faulty' : 'serving'
 }
 
-/** A node that is not ready may still vote. It restarts in the end, because the missing voter may be the next to be mended. */
-export function mayMend(rolling: HealthAnswer, wait: Wait): boolean {
+/** A node that is not ready may still vote. It restarts in the end, because the missing voter may be the next to be restarted. */
+export function mayRestartUnready(rolling: HealthAnswer, wait: Wait): boolean {
   return !codesOf(rolling).includes('needed-by-quorum') || hasSettled(wait)
 }
 
-/** `started`: ready, or waiting for peers that may be the next to be mended. `in-sync`: at most other nodes are behind. */
+/** `started`: ready, or waiting for peers that may be the next to be restarted. `in-sync`: at most other nodes are behind. */
 export type Goal = 'started' | 'ready' | 'in-sync'
 
 export interface Progress extends Wait {
@@ -223,7 +223,7 @@ export function judgeChange({ hasWayBack, miss, probes }: Trial): Verdict {
   if (probes?.after.failedAt !== undefined && isWorse(probes.before, probes.after))
     return { action, fault: `${losses[probes.after.failedAt]}: ${probes.after.reason}` }
   if (miss === undefined) return { action: 'keep' }
-  if (miss.report !== undefined && standingOf(miss.report) === 'needed')
+  if (miss.report !== undefined && dispensabilityOf(miss.report) === 'needed')
     return { action: 'leave', fault: `${miss.text}. The cluster needs the node, so it keeps running` }
   return { action, fault: miss.text }
 }

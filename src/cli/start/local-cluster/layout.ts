@@ -77,11 +77,11 @@ export async function planCluster(
 ): Promise<ClusterLayout> {
   const given = readSources(input, { problems: [], warnings: [] }) // `parseConfig` reports these below
   const problems: ConfigProblem[] = []
-  for (const { key, text, place } of given.values()) {
+  for (const { key, text, location } of given.values()) {
     if (reservedKeys.includes(key)) {
-      problems.push({ key, message: `${key} (${place}) cannot be used with --nodes, which sets it for each node` })
+      problems.push({ key, message: `${key} (${location}) cannot be used with --nodes, which sets it for each node` })
     } else if (key === 'coordination' && text.trim().toLowerCase() === 'zookeeper') {
-      problems.push({ key, message: `coordination=zookeeper (${place}) cannot be used with --nodes` })
+      problems.push({ key, message: `coordination=zookeeper (${location}) cannot be used with --nodes` })
     }
   }
   const maxPort = 65_536 - 2 * count

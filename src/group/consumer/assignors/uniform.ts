@@ -60,13 +60,13 @@ function keepPrevious(
   for (const [member, { previous }] of members.entries()) {
     for (const { topicId, partitions } of previous) {
       const pool = poolOf.get(topicId)
-      const place = pool === undefined ? nobody : placeOf(member, pool.subscribers)
-      if (pool === undefined || place === nobody) continue
+      const slot = pool === undefined ? nobody : placeOf(member, pool.subscribers)
+      if (pool === undefined || slot === nobody) continue
       const ofTopic = owners.get(topicId)!
       for (const partition of partitions) {
         if (ofTopic[partition] !== nobody) continue
         ofTopic[partition] = member
-        pool.counts[place]!++
+        pool.counts[slot]!++
         loads[member]!++
       }
     }

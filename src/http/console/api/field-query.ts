@@ -139,7 +139,7 @@ class Reader {
   }
 
   fail(expected: string): never {
-    const place = this.isAtEnd ? 'at the end' : `at "${this.#rest.slice(0, 30)}"`
-    throw new FieldSyntaxError(`${this.#title}, ${place}: expected ${expected}`)
+    const location = this.isAtEnd ? 'at the end' : `at "${this.#rest.slice(0, 30)}"`
+    throw new FieldSyntaxError(`${this.#title}, ${location}: expected ${expected}`)
   }
 }

@@ -55,7 +55,7 @@ export async function readGently(
       take(decode === undefined ? records : await decode(records))
       return records.length
     },
-    onOutOfRange: (_place, fetchOffset, resumeOffset) => {
+    onOutOfRange: (_topicPartition, fetchOffset, resumeOffset) => {
       // The log has become shorter, so the end of the range would never be reached.
       if (resumeOffset < fetchOffset) fetcher.stop()
     },

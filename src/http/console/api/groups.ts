@@ -9,8 +9,8 @@ import {
   latest,
   type OffsetReset,
   parseFroms,
-  placesAllowed,
   planReset,
+  positionsAllowed,
   probeOffsets,
   type Range,
   readersOf,
@@ -77,10 +77,18 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
     const query = [topic, sort, isDescending, input.has('page') && input.number('page'), input.text('filter', '')]
     const { page, problems } = await surveys.take(`groups ${query}`, input, walk, ({ itemCount }) => itemCount)
     const unread = new Map(page.rows.map(({ groupId }) => [groupId, [] as Range[]]))
-    const rows = await groupLags(cluster, page.rows, undefined, topic, (groupId, place, nextOffset, endOffset) => {
-      if (nextOffset > endOffset) return
-      unread.get(groupId)!.push({ topic: place.topic, partition: place.partition, nextOffset, endOffset })
-    })
+    const rows = await groupLags(
+      cluster,
+      page.rows,
+      undefined,
+      topic,
+      (groupId, topicPartition, nextOffset, endOffset) => {
+        if (nextOffset > endOffset) return
+        unread
+          .get(groupId)!
+          .push({ topic: topicPartition.topic, partition: topicPartition.partition, nextOffset, endOffset })
+      },
+    )
     for (const row of rows) stalls.note(row, unread.get(row.groupId)!, topic)
     return { ...page, rows: sortedBy(rows, orders[sort], isDescending), problems }
   })
@@ -150,7 +158,7 @@ export async function group(input: Input, context: CallContext): Promise<GroupDe
 
 export function previewReset(input: Input, { withClient }: CallContext): Promise<readonly OffsetReset[]> {
   const to = parseFroms(input.text('to').trim(), Date.now())
-  if (to === undefined) throw new UsageError(`${input.text('to')}: expected ${placesAllowed}`)
+  if (to === undefined) throw new UsageError(`${input.text('to')}: expected ${positionsAllowed}`)
   const topics = input.has('topic') ? [input.text('topic')] : []
   return withClient((cluster) => planReset(cluster, input.text('group'), topics, to))
 }

@@ -3,7 +3,7 @@ import {
   type Cluster,
   missingText,
   parseFroms,
-  placesAllowed,
+  positionsAllowed,
   type Range,
   type RecordJson,
   startingOffsetsEach,
@@ -89,7 +89,7 @@ async function narrowed(cluster: Cluster, whole: readonly Range[], input: Input)
   }
   if (!input.has('from')) return whole
   const from = parseFroms(input.text('from').trim(), Date.now())
-  if (from === undefined) throw new UsageError(`${input.text('from')}: expected ${placesAllowed}`)
+  if (from === undefined) throw new UsageError(`${input.text('from')}: expected ${positionsAllowed}`)
   return overlap(whole, await startingOffsetsEach(cluster, whole, from))
 }
 

@@ -34,15 +34,15 @@ export async function readableRanges(
   ])
   let unstable = 0
   const ranges: Range[] = []
-  for (const place of led) {
-    const name = partitionName(place)
+  for (const topicPartition of led) {
+    const name = partitionName(topicPartition)
     const nextOffset = firsts.get(name)
     const endOffset = ends.get(name)
     if (typeof nextOffset !== 'number' || typeof endOffset !== 'number') {
-      unreadable.push(place)
+      unreadable.push(topicPartition)
       continue
     }
-    ranges.push({ topic: place.topic, partition: place.partition, nextOffset, endOffset })
+    ranges.push({ topic: topicPartition.topic, partition: topicPartition.partition, nextOffset, endOffset })
     const highWatermark = highWatermarks.get(name)
     if (typeof highWatermark === 'number') unstable += Math.max(0, highWatermark - endOffset)
   }

@@ -1,6 +1,5 @@
 import { type BrokerId, counted, isUnderReplicated, listText, zeroUuid } from '../../../base/index.ts'
 import {
-  type AilingPartition,
   type Cause,
   type ClusterDescription,
   causesOf,
@@ -15,10 +14,17 @@ import {
   overloadedLeaderText,
   quorumAdvice,
   type ReportedCondition,
+  type UnhealthyPartition,
   unreadableAdvice,
   type Wait,
 } from '../../../client/index.ts'
-import { directoryOf, type MetadataImage, noLeader, type PartitionImage, standingOf } from '../../../metadata/index.ts'
+import {
+  directoryOf,
+  type MetadataImage,
+  noLeader,
+  type PartitionImage,
+  replicaStateOf,
+} from '../../../metadata/index.ts'
 import { copyCount, effectiveMinIsr } from '../../../replication/index.ts'
 
 const causesByImage = new WeakMap<MetadataImage, readonly Cause[]>()
@@ -28,12 +34,12 @@ export function metadataCauses(image: MetadataImage, minIsr: number): readonly C
   const known = causesByImage.get(image)
   if (known !== undefined) return known
   const fenced = [...image.cluster.brokers()].flatMap(({ brokerId, fenced }) => (fenced ? brokerId : []))
-  const causes = causesOf(fenced, ailingPartitions(image, minIsr))
+  const causes = causesOf(fenced, unhealthyPartitions(image, minIsr))
   causesByImage.set(image, causes)
   return causes
 }
 
-function* ailingPartitions(image: MetadataImage, minIsr: number): Generator<AilingPartition> {
+function* unhealthyPartitions(image: MetadataImage, minIsr: number): Generator<UnhealthyPartition> {
   const minIsrIn = (kind: 'topic' | 'broker', name: string) => image.configs.of(kind, name).get('min.insync.replicas')
   for (const { name, partitions } of image.topics.all()) {
     for (const partition of partitions) {
@@ -45,7 +51,7 @@ function* ailingPartitions(image: MetadataImage, minIsr: number): Generator<Aili
         topic: name,
         isOffline: leader === noLeader,
         isBelowMinIsr: isr.length < effectiveMinIsr(Number(needed), copyCount(partition)),
-        isUntrusted: standingOf(partition, isr[0]!) === 'placeholder',
+        isUntrusted: replicaStateOf(partition, isr[0]!) === 'placeholder',
         faultOf: (id) => faultOf(image, partition, id as BrokerId),
       }
     }
@@ -103,11 +109,11 @@ export function probedCauses(
     causes.push({ summary, isCritical: false, advice: [`${overloadedLeaderAdvice}.`], topics: [] })
   }
   for (const [errorName, failed] of Map.groupBy(partitions.failed, (each) => each.errorName)) {
-    const places = failed.map(({ partition: name }) => {
+    const topicPartitions = failed.map(({ partition: name }) => {
       const [, topic = '', partition = ''] = /^(.*)-(\d+)$/.exec(name) ?? []
       return { topic, partition: Number(partition) }
     })
-    const ids = places.map(
+    const ids = topicPartitions.map(
       ({ topic, partition }) => image.topics.byName(topic)?.partitions[partition]?.leader ?? noLeader,
     )
     const leaders = [...new Set(ids)].filter((id) => id !== noLeader).sort((left, right) => left - right)
@@ -117,7 +123,7 @@ export function probedCauses(
       summary: `${isStorage ? 'A disk or a log has failed' : errorName}${where}: ${counted(failed.length, 'partition', 'partitions')} cannot be read`,
       isCritical: true,
       advice: sentences([unreadableAdvice(failed)]),
-      topics: offlineTopics(places),
+      topics: offlineTopics(topicPartitions),
     })
   }
   return causes

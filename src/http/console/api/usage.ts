@@ -42,9 +42,9 @@ export async function measureOffsets(
     await cluster.refresh([...new Set(asked.map(({ topic }) => topic))])
     return await Promise.all([probeOffsets(cluster, asked, earliest), probeOffsets(cluster, asked, latest)])
   })
-  for (const place of asked) {
-    const [first, end] = [firsts.get(partitionName(place)), ends.get(partitionName(place))]
-    if (typeof first === 'number' && typeof end === 'number') addRange(sums.get(place.topic)!, first, end)
+  for (const topicPartition of asked) {
+    const [first, end] = [firsts.get(partitionName(topicPartition)), ends.get(partitionName(topicPartition))]
+    if (typeof first === 'number' && typeof end === 'number') addRange(sums.get(topicPartition.topic)!, first, end)
   }
   return sums
 }
@@ -87,7 +87,7 @@ export class TopicSizes {
     if (asked.size === 0) return sizes
     await withClient(async (cluster) => {
       await cluster.refresh([])
-      await Promise.all([...asked].map(([id, places]) => sizes.#ask(cluster, id, places)))
+      await Promise.all([...asked].map(([id, topicPartitions]) => sizes.#ask(cluster, id, topicPartitions)))
     })
     return sizes
   }
@@ -123,9 +123,9 @@ export class TopicSizes {
     return (this.#byTopic.get(topic) ?? []).flat().reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  async #ask(cluster: Cluster, brokerId: number, places: readonly TopicPartition[]): Promise<void> {
+  async #ask(cluster: Cluster, brokerId: number, topicPartitions: readonly TopicPartition[]): Promise<void> {
     try {
-      for (const { replicas } of await describeLogDirs(cluster, brokerId, places)) {
+      for (const { replicas } of await describeLogDirs(cluster, brokerId, topicPartitions)) {
         for (const { topic, partition, bytes, tiering } of replicas) {
           this.#set(topic, partition, brokerId, bytes)
           if (tiering === undefined) continue

@@ -10,8 +10,8 @@ import { Names, partitionOrder, Table } from './table.tsx'
 type Group = Answers['group']
 type Member = Group['members'][number]
 
-const namesOf = (places: Member['targetPartitions']) =>
-  briefList((places ?? []).map((each) => `${each.topic}-${each.partition}`))
+const namesOf = (topicPartitions: Member['targetPartitions']) =>
+  briefList((topicPartitions ?? []).map((each) => `${each.topic}-${each.partition}`))
 
 const targetColumns = [
   { title: 'Epoch', class: 'number minor', value: ({ memberEpoch }: Member) => memberEpoch },

@@ -12,13 +12,13 @@ import { SendDialog } from './send-dialog.tsx'
 import { Table } from './table.tsx'
 import { copyText, saveFile } from './transfer.ts'
 
-type Place = Pick<Message, 'topic' | 'partition' | 'offset'>
+type MessagePosition = Pick<Message, 'topic' | 'partition' | 'offset'>
 
-const titleOf = ({ partition, offset }: Place) => `Partition ${partition}, offset ${offset}`
+const titleOf = ({ partition, offset }: MessagePosition) => `Partition ${partition}, offset ${offset}`
 
 /** One message at an address of its own. */
 export function MessageScreen({ params: { topic = '', partition = '', offset = '' } }: { params: Params }) {
-  const place = { topic, partition: Number.parseInt(partition, 10), offset: Number.parseInt(offset, 10) }
+  const position = { topic, partition: Number.parseInt(partition, 10), offset: Number.parseInt(offset, 10) }
   const [dialog, setDialog] = useState<VNode>()
   const close = () => setDialog(undefined)
   return (
@@ -27,8 +27,8 @@ export function MessageScreen({ params: { topic = '', partition = '', offset = '
         <a href={link('messages', { topic, partition, from: offset })}>Read on from this message</a>
       </Heading>
       <section class="card padded stack">
-        <h2>{titleOf(place)}</h2>
-        <MessageView key={titleOf(place)} place={place} onDialog={setDialog} onSent={close} onClose={close} />
+        <h2>{titleOf(position)}</h2>
+        <MessageView key={titleOf(position)} position={position} onDialog={setDialog} onSent={close} onClose={close} />
       </section>
       {dialog}
     </>
@@ -46,12 +46,12 @@ interface DialogProps {
 /** A message on top of its list. A dialog that it opens replaces it. */
 export function MessageDialog({ preview: { topic, partition, offset, match }, mark, onSent, onClose }: DialogProps) {
   const [next, setNext] = useState<VNode>()
-  const place = { topic, partition, offset }
+  const position = { topic, partition, offset }
   return (
     next ?? (
-      <Dialog title={titleOf(place)} onClose={onClose}>
+      <Dialog title={titleOf(position)} onClose={onClose}>
         {match && <MatchLine {...match} />}
-        <MessageView place={place} mark={mark} onDialog={setNext} onSent={onSent} onClose={onClose} />
+        <MessageView position={position} mark={mark} onDialog={setNext} onSent={onSent} onClose={onClose} />
       </Dialog>
     )
   )
@@ -71,7 +71,7 @@ export function MatchLine({ field, before, text, after }: Match) {
 }
 
 interface ViewProps {
-  readonly place: Place
+  readonly position: MessagePosition
   readonly mark?: string | undefined
   onDialog(dialog: VNode): void
   /** These two end a dialog that was passed to `onDialog`. */
@@ -79,11 +79,15 @@ interface ViewProps {
   onClose(): void
 }
 
-function MessageView({ place, mark, onDialog, onSent, onClose }: ViewProps) {
-  const polled = usePolled('message', place, { isOnce: true })
+function MessageView({ position, mark, onDialog, onSent, onClose }: ViewProps) {
+  const polled = usePolled('message', position, { isOnce: true })
   const isReadOnly = useContext(ReadOnly)
   const announce = useContext(Announce)
-  const address = link('message', { topic: place.topic, partition: `${place.partition}`, offset: `${place.offset}` })
+  const address = link('message', {
+    topic: position.topic,
+    partition: `${position.partition}`,
+    offset: `${position.offset}`,
+  })
   const sent = (note: string) => {
     announce(note)
     onSent()

@@ -71,8 +71,8 @@ export class Listing {
     const id = partitionIdOf({ topicId, partition })
     if (!this.#builders.has(id)) {
       // A copy, because a part of a string keeps the whole page of the listing in memory.
-      const place = { clusterId: this.#clusterId, topicId: Buffer.from(topicId).toString(), partition }
-      this.#builders.set(partitionIdOf(place), new SliceTableBuilder(place))
+      const location = { clusterId: this.#clusterId, topicId: Buffer.from(topicId).toString(), partition }
+      this.#builders.set(partitionIdOf(location), new SliceTableBuilder(location))
     }
     return this.#builders.get(id)!
   }

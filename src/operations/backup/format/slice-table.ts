@@ -16,7 +16,7 @@ const width = columns.length
 
 type Row = Readonly<Record<(typeof columns)[number], number>>
 
-interface Place {
+interface SliceLocation {
   readonly clusterId: string
   readonly topicId: string
   readonly partition: number
@@ -27,11 +27,11 @@ interface Place {
  * so millions in a year. Each is a row of 56 bytes outside the heap, and its key is built when it is needed.
  */
 export class SliceTable {
-  readonly place: Place
+  readonly location: SliceLocation
   readonly cells: Float64Array
 
-  constructor(place: Place, cells: Float64Array) {
-    this.place = place
+  constructor(location: SliceLocation, cells: Float64Array) {
+    this.location = location
     this.cells = cells
   }
 
@@ -71,15 +71,15 @@ export class Slice implements SliceName, StoredObject {
   }
 
   get key(): string {
-    return sliceKey(this.table.place.clusterId, this)
+    return sliceKey(this.table.location.clusterId, this)
   }
 
   get topicId(): string {
-    return this.table.place.topicId
+    return this.table.location.topicId
   }
 
   get partition(): number {
-    return this.table.place.partition
+    return this.table.location.partition
   }
 
   get generation(): number {
@@ -118,9 +118,9 @@ export class SliceTableBuilder {
   #cells: Float64Array
   #usedCount = 0
 
-  constructor(place: Place) {
+  constructor(location: SliceLocation) {
     this.#cells = new Float64Array(0)
-    this.#table = new SliceTable(place, this.#cells)
+    this.#table = new SliceTable(location, this.#cells)
   }
 
   add(row: Row): void {
@@ -149,7 +149,7 @@ export class SliceTableBuilder {
     this.#cells = new Float64Array(kept.length * width)
     this.#usedCount = 0
     for (const row of kept) for (let i = 0; i < width; i++) this.#cells[this.#usedCount++] = cells[row * width + i]!
-    this.#table = new SliceTable(this.#table.place, this.#cells)
+    this.#table = new SliceTable(this.#table.location, this.#cells)
     return this.#table
   }
 }
@@ -167,7 +167,7 @@ export class SliceSet {
   }
 
   #flagsOf(table: SliceTable): Uint8Array {
-    const id = partitionIdOf(table.place)
+    const id = partitionIdOf(table.location)
     const known = this.#byPartition.get(id)
     if (known?.table === table) return known.flags
     const flags = new Uint8Array(table.length).map(
@@ -178,7 +178,7 @@ export class SliceSet {
   }
 }
 
-export function partitionIdOf({ topicId, partition }: Omit<Place, 'clusterId'>): string {
+export function partitionIdOf({ topicId, partition }: Omit<SliceLocation, 'clusterId'>): string {
   return `${topicId}/${partition}`
 }
 

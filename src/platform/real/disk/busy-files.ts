@@ -5,9 +5,9 @@
 import { FileError, systemCodeOf } from '../../errors.ts'
 import { nativeTimers, sleep } from '../native-timers.ts'
 
-const patienceMs = 5000
+const busyTimeoutMs = 5000
 /** Below the time after which a node counts as silent, because the event loop stands still. */
-const blockingPatienceMs = 500
+const blockingBusyTimeoutMs = 500
 const againMs = 20
 
 /** Other systems give these codes for lasting causes, such as a mount point or an immutable file. */
@@ -17,8 +17,8 @@ export function isBusy(error: unknown): boolean {
 }
 
 /** Repeats `call` while its error passes `isTransient`, for a few seconds. */
-export async function patiently<T>(call: () => Promise<T>, isTransient = isBusy): Promise<T> {
-  const deadlineMs = nativeTimers.monotonicMs() + patienceMs
+export async function retryingWhileBusy<T>(call: () => Promise<T>, isTransient = isBusy): Promise<T> {
+  const deadlineMs = nativeTimers.monotonicMs() + busyTimeoutMs
   for (;;) {
     try {
       return await call()
@@ -29,12 +29,12 @@ export async function patiently<T>(call: () => Promise<T>, isTransient = isBusy)
   }
 }
 
-export function patientlySync<T>(call: () => T): T {
+export function retryingWhileBusySync<T>(call: () => T): T {
   for (let waitedMs = 0; ; waitedMs += againMs) {
     try {
       return call()
     } catch (error) {
-      if (!isBusy(error) || waitedMs >= blockingPatienceMs) throw error
+      if (!isBusy(error) || waitedMs >= blockingBusyTimeoutMs) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, againMs)
     }
   }

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { DirectoryLockedError, FileError, systemCodeOf } from '../../errors.ts'
 import type { DirectoryLock } from '../../ports.ts'
 import { fillWithRandomBytes } from '../random-bytes.ts'
-import { patiently } from './busy-files.ts'
+import { retryingWhileBusy } from './busy-files.ts'
 import { fileErrorOfLevel, loadLevel } from './level.ts'
 import { guardPaths, watchLockedPath } from './locked-paths.ts'
 
@@ -72,7 +72,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
       () => true,
       () => false,
     )
-    if (isNamed && isInPlace) await patiently(() => rm(join(folder, lockName), { force: true }))
+    if (isNamed && isInPlace) await retryingWhileBusy(() => rm(join(folder, lockName), { force: true }))
   }
   return { check, release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
 }
@@ -132,7 +132,7 @@ async function writeHolder(folder: string): Promise<boolean> {
   const draft = join(folder, `${lockName}.${holder.token}`)
   try {
     await writeFile(draft, JSON.stringify(holder))
-    await patiently(() => rename(draft, join(folder, lockName)))
+    await retryingWhileBusy(() => rename(draft, join(folder, lockName)))
   } finally {
     await removeFiles(folder, async (name) => draftName.test(name) && !(await isForeign(join(folder, name))))
   }
@@ -150,7 +150,7 @@ async function isForeign(path: string): Promise<boolean> {
 
 async function removeFiles(folder: string, isOwn: (name: string) => boolean | Promise<boolean>): Promise<void> {
   for (const name of await readdir(folder))
-    if (await isOwn(name)) await patiently(() => rm(join(folder, name), { force: true }))
+    if (await isOwn(name)) await retryingWhileBusy(() => rm(join(folder, name), { force: true }))
 }
 
 async function readHolder(path: string): Promise<Holder | 'missing' | 'unreadable'> {

@@ -16,7 +16,7 @@ import { hasRoomForWasmMemory } from '../address-space.ts'
 import { nativeTimers } from '../native-timers.ts'
 import { maxOpenFiles } from '../open-file-limit.ts'
 import { BlockingReads } from './blocking-reads.ts'
-import { isBusy, patiently, patientlySync } from './busy-files.ts'
+import { isBusy, retryingWhileBusy, retryingWhileBusySync } from './busy-files.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { checkLockedPath } from './locked-paths.ts'
 
@@ -71,7 +71,7 @@ export class RealFiles implements Files {
 
   openSync(path: string, mode: OpenMode): FileHandle {
     try {
-      const fd = patientlySync(() => fs.openSync(guarded('open', path), openFlags[mode]))
+      const fd = retryingWhileBusySync(() => fs.openSync(guarded('open', path), openFlags[mode]))
       return new RealFileHandle(path, fd, this.#blocking)
     } catch (error) {
       throw failure('open', path, error)
@@ -186,14 +186,14 @@ export class RealFiles implements Files {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return patiently(() =>
+    return retryingWhileBusy(() =>
       call('rename', from, (done) => fs.rename(guarded('rename', from), guarded('rename', to), done)),
     )
   }
 
   renameSync(from: string, to: string): void {
     try {
-      patientlySync(() => fs.renameSync(guarded('rename', from), guarded('rename', to)))
+      retryingWhileBusySync(() => fs.renameSync(guarded('rename', from), guarded('rename', to)))
     } catch (error) {
       throw failure('rename', from, error)
     }
@@ -201,7 +201,7 @@ export class RealFiles implements Files {
 
   remove(path: string): Promise<void> {
     // Every replaced file comes here for a leftover that is mostly missing, and an error costs a stack trace.
-    return patiently(() =>
+    return retryingWhileBusy(() =>
       call('remove', path, (done) =>
         fs.unlink(guarded('remove', path), (error) => done(isMissingCode(error?.code) ? null : error)),
       ),
@@ -210,14 +210,14 @@ export class RealFiles implements Files {
 
   async removeDirectory(path: string): Promise<void> {
     try {
-      await patiently(() => call('remove', path, (done) => fs.rmdir(guarded('remove', path), done)))
+      await retryingWhileBusy(() => call('remove', path, (done) => fs.rmdir(guarded('remove', path), done)))
     } catch (error) {
       if (!isMissing(error) && !(error instanceof FileError && error.systemCode === 'ENOTEMPTY')) throw error
     }
   }
 
   removeTree(path: string): Promise<void> {
-    return patiently(() =>
+    return retryingWhileBusy(() =>
       call('remove', path, (done) => fs.rm(guarded('remove', path), { recursive: true, force: true }, done)),
     )
   }
@@ -257,7 +257,7 @@ export class RealFiles implements Files {
 /** Opens a file, retrying while it is busy, or the process or system is at its open-file limit. */
 function openSoon(operation: string, path: string, flags: number): Promise<number> {
   const open = () => call<number>(operation, path, (done) => fs.open(guarded(operation, path), flags, done))
-  return patiently(open, (error) => isOutOfFiles(error) || isBusy(error))
+  return retryingWhileBusy(open, (error) => isOutOfFiles(error) || isBusy(error))
 }
 
 /** Fills `target` by reading whole blocks into `blocks`. Returns the number of bytes. */

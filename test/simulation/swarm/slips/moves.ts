@@ -18,7 +18,7 @@ export const slipInMove: OwnFault = async (nemesis) => {
   if (watch.hasDamage || !(await nemesis.untilSpare(nemesis.victim))) return
   const admin = new Client(world, 'slip-admin', 1000)
   const name = `moved${nemesis.faults}`
-  const place = { topic: name, partition: 0 }
+  const topicPartition = { topic: name, partition: 0 }
   const configs = { 'min.insync.replicas': nemesis.pick(['1', '2', '2']), 'internal.segment.bytes': '1024' }
   const plan = { name, partitionCount: 1, isDurable: true, hasRetention: false, isCompacted: false, configs }
   const { topicId } = await createTopic(admin, { ...plan, replicationFactor: 1 })
@@ -34,19 +34,19 @@ export const slipInMove: OwnFault = async (nemesis) => {
   await configure(admin, 'topic', name, { 'follower.replication.throttled.replicas': `0:${slow}` })
   // A throttle lets the first fetch pass, and that would bring all records.
   for (const replicas of [[first, slow], [first]]) {
-    await reassign(admin, place, replicas)
+    await reassign(admin, topicPartition, replicas)
     await until(nemesis, () => partition().isr.length === replicas.length)
   }
-  await reassign(admin, place, nemesis.chance(0.7) ? [first, quick, slow] : [quick, slow])
+  await reassign(admin, topicPartition, nemesis.chance(0.7) ? [first, quick, slow] : [quick, slow])
   await until(nemesis, () => partition().isr.some((id) => id === quick))
   await ledger.write(2)
   dead.end(nemesis.chance(0.5))
   if (await until(nemesis, () => partition().leader === quick)) {
     await ledger.write(2)
     const commands = {
-      'the move is cancelled': () => reassign(admin, place, null),
-      'the partition is assigned to the dead broker': () => reassign(admin, place, [first]),
-      'the partition is assigned to the broker that lags': () => reassign(admin, place, [slow]),
+      'the move is cancelled': () => reassign(admin, topicPartition, null),
+      'the partition is assigned to the dead broker': () => reassign(admin, topicPartition, [first]),
+      'the partition is assigned to the broker that lags': () => reassign(admin, topicPartition, [slow]),
       'the dead broker is removed': () => admin.request(apis.UnregisterBroker, 0, { brokerId: first }),
     }
     for (let count = nemesis.pick([1, 2, 3]); count > 0; count--) {

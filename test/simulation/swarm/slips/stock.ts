@@ -49,12 +49,12 @@ export class Stock {
   async findLost(target: Cluster): Promise<string[]> {
     const found: Buffer[] = []
     for (const { name } of (await describeTopics(target, (name) => name.startsWith(this.topic))).topics) {
-      const place = { topic: name, partition: 0 }
-      const [position] = (await new TargetLog(target, () => undefined).locate([place])).values()
+      const topicPartition = { topic: name, partition: 0 }
+      const [position] = (await new TargetLog(target, () => undefined).locate([topicPartition])).values()
       if (position instanceof Error) throw position
       for (let fetchOffset = position!.startOffset; fetchOffset < position!.endOffset; ) {
         const { bytes, endOffset } = wholeBatchesOf(
-          await recordsAt(target, { ...place, fetchOffset }, 100_000),
+          await recordsAt(target, { ...topicPartition, fetchOffset }, 100_000),
           fetchOffset,
         )
         if (bytes.length === 0) break

@@ -1,4 +1,4 @@
-import { placesOf, type Workload } from '../../cluster/workloads.ts'
+import { topicPartitionsOf, type Workload } from '../../cluster/workloads.ts'
 import { createTopic } from '../../node/admin.ts'
 import { Client } from '../../node/client.ts'
 import type { SimulatedTopic } from '../../node/history.ts'
@@ -33,7 +33,7 @@ export function hastyWorkload({ world, random }: Stage): Workload {
       topic = await createTopic(admin, planOf('hasty', 1))
       return {
         clients: numbered('hasty', 2, (name) => new Producer(world, name, drawPlan(), [topic])),
-        places: placesOf(topic),
+        topicPartitions: topicPartitionsOf(topic),
       }
     },
     verify: async () => void (await readAll(new Client(world, 'hasty0'), topic, 0, world.watch.hasDamage)),

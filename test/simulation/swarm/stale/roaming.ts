@@ -43,11 +43,11 @@ export function roamingWorkload(stage: Stage, hasOtherWriters: boolean): Workloa
 
   async function commit(group: string): Promise<void> {
     const client = new Client(world, group, 1000)
-    const place = { topic: ledger.topic, partition: 0 }
+    const topicPartition = { topic: ledger.topic, partition: 0 }
     for (let offset = 1; !world.isDraining; await stage.rest(6000)) {
-      await commitOffset(client, { group, memberId: '', generation: -1 }, place, offset, `commit ${offset++}`)
+      await commitOffset(client, { group, memberId: '', generation: -1 }, topicPartition, offset, `commit ${offset++}`)
       mayRelapse(group)
-      await fetchCommitted(client, group, place)
+      await fetchCommitted(client, group, topicPartition)
     }
   }
 

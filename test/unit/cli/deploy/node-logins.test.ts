@@ -61,6 +61,6 @@ test("the nodes' new password is refused while a skipped node runs, and reaches 
   const hosts = [...running]
   deploy(withPassword('second'), hosts, new Map([['node', 'secret-n']]))
   expect(outline(withPassword('second'), hosts.with(1, withB({ node: 'stalled' })[1]!), withoutB)).toBe(
-    'mend b, await b',
+    'restart-unready b, await b',
   )
 })

@@ -68,10 +68,10 @@ describe('planDeploy', () => {
     expect(outline(withMachineB({ keyAndCertificate: certificates.renewed }), running)).toBe('certificates b')
   })
 
-  test('mends a sick cluster: certificates, then nodes that are down or not ready, and only then the others', () => {
+  test('cures a sick cluster: certificates, then nodes that are down or not ready, and only then the others', () => {
     const hosts = withB({ node: 'down', listeningPorts: [] }).with(2, { ...running[2]!, node: 'stalled' })
     expect(outline(withMachineB({ keyAndCertificate: certificates.renewed }, setting), hosts, null)).toBe(
-      'certificates b, start b, mend c, await bc, restart a',
+      'certificates b, start b, restart-unready c, await bc, restart a',
     )
   })
 
@@ -80,13 +80,13 @@ describe('planDeploy', () => {
   })
 
   test('restarts a node that hangs, and expects it to join the running cluster', () => {
-    expect(outline(wantedWith(), withB({ node: 'silent' }), withoutB)).toBe('mend b, await b')
+    expect(outline(wantedWith(), withB({ node: 'silent' }), withoutB)).toBe('restart-unready b, await b')
     expect(changesOf(planDeploy(wantedWith(), withB({ node: 'silent' }), withoutB))).toMatchObject([{ mustJoin: true }])
   })
 
   test('compares the probe of a node that is down with another node, only if all others are well', () => {
     const witnessesOf = (hosts: HostState[]) =>
-      changesOf(planDeploy(setting, hosts, withoutB)).map((each) => each.witnessId)
+      changesOf(planDeploy(setting, hosts, withoutB)).map((each) => each.referenceNodeId)
     const hosts = withB({ node: 'down', listeningPorts: [] })
     expect(witnessesOf(hosts)).toEqual([1, undefined, undefined])
     expect(witnessesOf(hosts.with(2, { ...running[2]!, node: 'stalled' }))).toEqual([undefined, undefined, undefined])
@@ -141,9 +141,11 @@ describe('planDeploy', () => {
       const steps = outline(setting, hosts, hasCluster ? healthy : null).split(', ')
       for (const { host, node } of hosts) {
         const kinds = steps.flatMap((step) => (step.split(' ')[1]!.includes(host) ? step.split(' ')[0] : []))
-        expect(kinds).toEqual({ down: ['start', 'await'], stalled: ['mend', 'await'], ready: ['restart'] }[node])
+        expect(kinds).toEqual(
+          { down: ['start', 'await'], stalled: ['restart-unready', 'await'], ready: ['restart'] }[node],
+        )
       }
-      expect(steps.join()).not.toMatch(/restart.*(,start|mend|await)/)
+      expect(steps.join()).not.toMatch(/restart .*(,start|restart-unready|await)/)
     })
     fc.assert(check, { numRuns: 20 })
   })
@@ -428,7 +430,7 @@ test("the settings for all nodes win over those of rookery init, and lose to the
 })
 
 test('a node that is behind restarts first, and one that the cluster needs last', () => {
-  const hosts = withB({ standing: 'needed' }).with(0, { ...running[0]!, standing: 'ailing' })
+  const hosts = withB({ dispensability: 'needed' }).with(0, { ...running[0]!, dispensability: 'unhealthy' })
   expect(outline(setting, hosts)).toBe('restart a, restart c, restart b')
 })
 

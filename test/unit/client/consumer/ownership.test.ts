@@ -2,12 +2,12 @@ import { expect, test } from 'vitest'
 import type { Uuid } from '../../../../src/base/index.ts'
 import { Ownership } from '../../../../src/client/consumer/ownership.ts'
 
-const place = (partition: number, topicId = 'old') => ({ topic: 't', partition, topicId: topicId as Uuid })
-const [a, b, c] = [place(0), place(1), place(2)] as const
+const topicPartition = (partition: number, topicId = 'old') => ({ topic: 't', partition, topicId: topicId as Uuid })
+const [a, b, c] = [topicPartition(0), topicPartition(1), topicPartition(2)] as const
 
-function owning(...places: ReturnType<typeof place>[]): Ownership {
+function owning(...topicPartitions: ReturnType<typeof topicPartition>[]): Ownership {
   const ownership = new Ownership()
-  expect(ownership.retarget(places)).toEqual({ start: places, release: [] })
+  expect(ownership.retarget(topicPartitions)).toEqual({ start: topicPartitions, release: [] })
   return ownership
 }
 
@@ -37,6 +37,6 @@ test('lost partitions are not held, and each is released once', () => {
 
 test('the partition of a re-created topic is another partition', () => {
   const ownership = owning(a)
-  expect(ownership.retarget([place(0, 'new')])).toEqual({ start: [], release: [a] })
-  expect(ownership.released(a).start).toEqual([place(0, 'new')])
+  expect(ownership.retarget([topicPartition(0, 'new')])).toEqual({ start: [], release: [a] })
+  expect(ownership.released(a).start).toEqual([topicPartition(0, 'new')])
 })

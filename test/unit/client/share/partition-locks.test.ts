@@ -4,12 +4,12 @@ import { PartitionLocks } from '../../../../src/client/share/partition-locks.ts'
 
 function setUp(count: number) {
   const seen = { freedSlots: 0, lost: [] as number[] }
-  const place = { topic: 't', partition: 0 }
+  const topicPartition = { topic: 't', partition: 0 }
   const listener = { onSettled: () => undefined, onSlotFree: () => void seen.freedSlots++ }
-  const locks = new PartitionLocks({ ...place, topicId: zeroUuid }, listener)
+  const locks = new PartitionLocks({ ...topicPartition, topicId: zeroUuid }, listener)
   const add = (offset: number) => {
     const delivery = locks.addRecord(
-      { record: { ...place, offset, timestamp: 0, key: null, value: null, headers: [] }, deliveryCount: 1 },
+      { record: { ...topicPartition, offset, timestamp: 0, key: null, value: null, headers: [] }, deliveryCount: 1 },
       null,
       0,
       3000,

@@ -101,11 +101,11 @@ describe('BrokerLifecycle', () => {
     lifecycle.beginHeartbeats()
     for (const threads of [[], [2], []]) {
       await simulation.runFor(3 * intervalMs)
-      expect(lifecycle.standing.waitsForThreads).toBe(true)
+      expect(lifecycle.brokerState.waitsForThreads).toBe(true)
       hung.resolve(threads)
       hung = deferred()
       await simulation.runFor(1)
-      expect(lifecycle.standing.waitsForThreads).toBe(false)
+      expect(lifecycle.brokerState.waitsForThreads).toBe(false)
     }
     await simulation.runFor(3 * intervalMs)
     expect(heartbeats.map(({ wantFence }) => wantFence)).toEqual([false, true, false])

@@ -7,7 +7,7 @@ import { createSimulation, type SimulatedHost } from '../../../simulation/platfo
 const node = 7
 const run = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid
 const otherRun = 'BBBBBBBBBBBBBBBBBBBBBB' as Uuid
-const place = { host: 'broker', port: 9092 }
+const voterAddress = { host: 'broker', port: 9092 }
 
 interface Scene {
   readonly watch: BrokerWatch
@@ -16,7 +16,7 @@ interface Scene {
   readonly connected: number[]
   readonly crashed: number[]
   /** What the registration of the run says. */
-  registered: { place: { host: string; port: number }; run: Uuid } | undefined
+  registered: { voterAddress: { host: string; port: number }; run: Uuid } | undefined
   pass(ms: number): Promise<void>
 }
 
@@ -28,15 +28,15 @@ async function within(body: (scene: Scene) => Promise<void>): Promise<void> {
     const scene: Scene = {
       watch: new BrokerWatch({
         platform: watching.platform,
-        placeOf: (nodeId, incarnationId) =>
-          nodeId === node && scene.registered?.run === incarnationId ? scene.registered.place : undefined,
+        addressOf: (nodeId, incarnationId) =>
+          nodeId === node && scene.registered?.run === incarnationId ? scene.registered.voterAddress : undefined,
         onConnected: (nodeId) => scene.connected.push(nodeId),
         onCrashed: (nodeId) => scene.crashed.push(nodeId),
       }),
       broker,
       connected: [],
       crashed: [],
-      registered: { place, run },
+      registered: { voterAddress, run },
       pass: (ms) => pause(watching.platform.timers, ms),
     }
     const all = async () => {
@@ -49,7 +49,7 @@ async function within(body: (scene: Scene) => Promise<void>): Promise<void> {
 }
 
 const listen = (host: SimulatedHost) =>
-  host.platform.network.listen({ host: '0.0.0.0', port: place.port }, () => undefined)
+  host.platform.network.listen({ host: '0.0.0.0', port: voterAddress.port }, () => undefined)
 
 describe('the watch over brokers that only call', () => {
   test('tells within a moment that a process has ended, once', () =>
@@ -103,7 +103,7 @@ describe('the watch over brokers that only call', () => {
   test('believes no refusal where no connection was made before', () =>
     within(async (scene) => {
       const { watch, broker, crashed, pass } = scene
-      scene.registered = { run, place: { host: 'broker', port: 1 } } // as one that advertises `localhost`
+      scene.registered = { run, voterAddress: { host: 'broker', port: 1 } } // as one that advertises `localhost`
       watch.opened(node, run)
       await pass(500)
       broker.kill()
@@ -115,10 +115,10 @@ describe('the watch over brokers that only call', () => {
   test('finds the place when the broker is registered after its stream was opened, and when it moves', () =>
     within(async (scene) => {
       const { watch, broker, crashed, pass } = scene
-      scene.registered = { run, place: { host: 'broker', port: 1 } }
+      scene.registered = { run, voterAddress: { host: 'broker', port: 1 } }
       watch.opened(node, run)
       await pass(500)
-      scene.registered = { run, place }
+      scene.registered = { run, voterAddress }
       watch.look()
       await pass(500)
       broker.kill()
@@ -133,7 +133,7 @@ describe('the watch over brokers that only call', () => {
       watch.opened(node, run)
       await pass(500)
       broker.kill()
-      scene.registered = { run: otherRun, place }
+      scene.registered = { run: otherRun, voterAddress }
       watch.closed(node)
       await pass(10_000)
       expect(crashed).toEqual([])

@@ -4,7 +4,7 @@ import { decodeReport, encodedReportShape, encodeReport } from '../../../../src/
 import type { ReportedLog } from '../../../../src/metadata/index.ts'
 import { uuid } from '../../metadata/support.ts'
 
-const place = { topicId: uuid(1), partition: 0, leaderEpoch: 7 as LeaderEpoch }
+const topicPartition = { topicId: uuid(1), partition: 0, leaderEpoch: 7 as LeaderEpoch }
 const epoch = 3 as LeaderEpoch
 const end = { endOffset: 9, highWatermark: 4, epochs: [{ epoch, startOffset: 2 }] }
 const nothing = { endOffset: 0, highWatermark: 0, epochs: [] }
@@ -58,16 +58,16 @@ describe.each<[ReportedLog, object]>([
     { ...nothing, state: 'offline', epochs: [{ epoch, startOffset: 0 }] },
   ],
 ])('the report %j', (log, codes) => {
-  const encoded = encodeReport({ ...place, ...log })
+  const encoded = encodeReport({ ...topicPartition, ...log })
 
   test('keeps its meaning for a controller of this release', () => {
     expect(encodedReportShape(encoded)).toBe(true)
-    expect(decodeReport(encoded)).toEqual({ ...place, ...log })
+    expect(decodeReport(encoded)).toEqual({ ...topicPartition, ...log })
   })
 
   test('reaches a controller of release 0.6 in its codes', () => {
     const { meaning: _meaning, lastEndOffset: _lastEndOffset, lastEpoch: _lastEpoch, ...seen } = encoded
-    expect(seen).toEqual({ ...place, ...codes })
+    expect(seen).toEqual({ ...topicPartition, ...codes })
   })
 })
 
@@ -102,7 +102,7 @@ test.each<[object, ReportedLog]>([
     { state: 'newer-than-metadata', newestEpoch: epoch },
   ],
 ])('the report %j of release 0.6 means %j', (codes, log) => {
-  const encoded = { ...place, ...codes }
+  const encoded = { ...topicPartition, ...codes }
   expect(encodedReportShape(encoded)).toBe(true)
-  expect(decodeReport(encoded as never)).toEqual({ ...place, ...log })
+  expect(decodeReport(encoded as never)).toEqual({ ...topicPartition, ...log })
 })

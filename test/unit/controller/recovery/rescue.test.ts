@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { BrokerId } from '../../../../src/base/index.ts'
 import { type Candidate, longestLog } from '../../../../src/controller/elections/longest-log.ts'
 import { rescuedRecords, survivorsOf } from '../../../../src/controller/index.ts'
-import { imageOfSnapshot, isTrusted, type MetadataRecord, standingOf } from '../../../../src/metadata/index.ts'
+import { imageOfSnapshot, isTrusted, type MetadataRecord, replicaStateOf } from '../../../../src/metadata/index.ts'
 
 const lost = new Set([2, 3])
 const topicId = 'AAAAAAAAAAAAAAAAAAAABw'
@@ -35,17 +35,17 @@ test.each([
 })
 
 test.each([
-  { replicas: [2, 1, 4], isr: [2], elr: [], level: 5, standing: 'none' },
-  { replicas: [2, 1, 4], isr: [2], elr: [], level: 4, standing: 'in-sync' },
-  { replicas: [2, 1, 3], isr: [2], elr: [], level: 5, standing: 'in-sync' },
-  { replicas: [2, 1, 4], isr: [2], elr: [1], level: 5, standing: 'in-sync' },
-  { replicas: [2, 1, 4], isr: [2, 1], elr: [], level: 5, standing: 'in-sync' },
+  { replicas: [2, 1, 4], isr: [2], elr: [], level: 5, replicaState: 'none' },
+  { replicas: [2, 1, 4], isr: [2], elr: [], level: 4, replicaState: 'in-sync' },
+  { replicas: [2, 1, 3], isr: [2], elr: [], level: 5, replicaState: 'in-sync' },
+  { replicas: [2, 1, 4], isr: [2], elr: [1], level: 5, replicaState: 'in-sync' },
+  { replicas: [2, 1, 4], isr: [2, 1], elr: [], level: 5, replicaState: 'in-sync' },
 ])(
   'a rescue at metadata.version $level gives node 1 of $replicas the standing $standing, from ISR $isr and ELR $elr',
-  ({ level, standing, ...replicas }) => {
+  ({ level, replicaState, ...replicas }) => {
     const rescued = imageOfSnapshot(rescuedRecords(imageWith(replicas, level), lost), 11, 2)
     const partition = rescued.topics.byName('orders')!.partitions[0]!
-    expect(standingOf(partition, 1 as BrokerId)).toBe(standing)
+    expect(replicaStateOf(partition, 1 as BrokerId)).toBe(replicaState)
     expect(partition.isr.some((id) => lost.has(id) && isTrusted(partition, id))).toBe(false)
   },
 )

@@ -69,7 +69,7 @@ describe('a damaged batch of a running log', () => {
     ['the base offset', 7, 3],
     ['the length', 11, 2],
     ['the last offset', 26, 1],
-  ])('is never served, and is mended in place: %s', async (_, position, bit) => {
+  ])('is never served, and is patched in place: %s', async (_, position, bit) => {
     sources = [async () => undefined, peer]
     for (const offset of [0, 3, 9, 12, 14]) {
       host.disk.flipBit(fileOf('log', offset < 10 ? 0 : 10), (offset % 10) * batchBytes + position, bit)
@@ -116,7 +116,7 @@ describe('a damaged batch of a running log', () => {
   })
 })
 
-test('a log that a start finds damaged is mended, and keeps the records behind the damage', async () => {
+test('a log that a start finds damaged is patched, and keeps the records behind the damage', async () => {
   host.kill()
   host.restart()
   for (const batch of [1, 3]) host.disk.flipBit(fileOf('log', 10), batch * batchBytes + 100)
@@ -205,7 +205,7 @@ describe('a closed segment', () => {
     expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 4 })
   })
 
-  test('with a flipped bit is compacted after its mend', async () => {
+  test('with a flipped bit is compacted after its patch', async () => {
     await harm(() => host.disk.flipBit(fileOf('log'), 100))
     await compact()
     await simulation.runFor(100)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { BrokerId } from '../../../../src/base/index.ts'
-import type { Standing } from '../../../../src/control-plane/index.ts'
+import type { BrokerState } from '../../../../src/control-plane/index.ts'
 import { CutOff } from '../../../../src/node/failover/cut-off.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { imageWith, self } from './support.ts'
@@ -12,12 +12,12 @@ describe('CutOff', () => {
       stoodStillMs: 0,
       isConfirmed: true,
       waitsForThreads: false,
-      steppedBackFor: undefined as Standing['steppedBackFor'],
+      steppedBackFor: undefined as BrokerState['steppedBackFor'],
       silent: [] as BrokerId[],
       inSyncCount: 2,
       image: imageWith(),
       silentFor: () => world.silent,
-      get standing(): Standing {
+      get brokerState(): BrokerState {
         if (world.isConfirmed) confirmedAtMs = time.monotonic()
         const { steppedBackFor, waitsForThreads } = world
         return { confirmedAtMs, steppedBackFor, trouble: undefined, waitsForThreads }

@@ -1,19 +1,25 @@
 import { expect, test } from 'vitest'
 import { Archive } from '../../../../src/operations/backup/archive.ts'
 import { snapshotKey } from '../../../../src/operations/backup/format/index.ts'
-import type { PatientStore } from '../../../../src/operations/backup/patient-store.ts'
+import type { RetryingStore } from '../../../../src/operations/backup/retrying-store.ts'
 import { sliceKey } from '../../../../src/tiered/slices/index.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const keyAt = (firstOffset: number) => {
-  const place = { topicId, partition: 0, generation: 0 }
-  return sliceKey('shop', { ...place, firstOffset, endOffset: firstOffset + 1, leaderEpoch: 0, maxTimestamp: 1 })
+  const topicPartition = { topicId, partition: 0, generation: 0 }
+  return sliceKey('shop', {
+    ...topicPartition,
+    firstOffset,
+    endOffset: firstOffset + 1,
+    leaderEpoch: 0,
+    maxTimestamp: 1,
+  })
 }
 
 test("a large backup is listed only now and then, or after another job's snapshot, and shows this job's changes", async () => {
   const keys = new Set(Array.from({ length: 20_000 }, (_, offset) => keyAt(offset)))
   let listings = 0
-  const store: Pick<PatientStore, 'put' | 'delete' | 'list'> = {
+  const store: Pick<RetryingStore, 'put' | 'delete' | 'list'> = {
     put: async (key) => void keys.add(key),
     delete: async (key) => void keys.delete(key),
     async list(prefix) {
@@ -21,7 +27,7 @@ test("a large backup is listed only now and then, or after another job's snapsho
       return [...keys].filter((key) => key.startsWith(prefix)).map((key) => ({ key, sizeBytes: 0, modifiedMs: 0 }))
     },
   }
-  const archive = new Archive(store as PatientStore, 'shop')
+  const archive = new Archive(store as RetryingStore, 'shop')
   await archive.currentInventory()
   await archive.put(keyAt(20_000), [])
   await archive.put(snapshotKey('shop', 1, ''), [])

@@ -14,10 +14,10 @@ test('a backup takes more batches while slices are written, up to its bound of m
   let count = 0
   const appending = (async () => {
     for (; count < 16; count++) {
-      const place = { topic: 'orders', partition: count }
-      sink.open(place, 'topic', inventoryOf('cluster', []))
+      const topicPartition = { topic: 'orders', partition: count }
+      sink.open(topicPartition, 'topic', inventoryOf('cluster', []))
       await sink.append([
-        { ...place, fromOffset: 0, endOffset: 1, batches: Buffer.from(batch), followsDeletion: false },
+        { ...topicPartition, fromOffset: 0, endOffset: 1, batches: Buffer.from(batch), followsDeletion: false },
       ])
     }
   })()

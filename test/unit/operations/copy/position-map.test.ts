@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { PartitionPositions, sameOffsets } from '../../../../src/operations/copy/position-map.ts'
 import { translatedJobs } from '../../../../src/operations/copy/share-groups.ts'
 
-const place = { topic: 'jobs', partition: 0 }
+const topicPartition = { topic: 'jobs', partition: 0 }
 const done = (firstOffset: number, lastOffset: number) => ({
   firstOffset,
   lastOffset,
@@ -28,19 +28,19 @@ test('a reader goes on at the copy of its next record', () => {
 })
 
 test('the offsets of aborted records finish no job of the new log', () => {
-  const position = { ...place, startOffset: 10, states: [done(11, 60), done(62, 75)] }
+  const position = { ...topicPartition, startOffset: 10, states: [done(11, 60), done(62, 75)] }
   expect(translatedJobs(position, () => positionsOf(10, 61, 62, 70))).toEqual({ ...position, states: [done(12, 13)] })
 })
 
 test('a record that only the new log has stays an open job, and the finished ones behind it stay finished', () => {
-  const moved = translatedJobs({ ...place, startOffset: 12, states: [] }, () => positionsOf(null, 10, 11, 12))
-  expect(moved).toEqual({ ...place, startOffset: 10, states: [done(11, 12)] })
+  const moved = translatedJobs({ ...topicPartition, startOffset: 12, states: [] }, () => positionsOf(null, 10, 11, 12))
+  expect(moved).toEqual({ ...topicPartition, startOffset: 10, states: [done(11, 12)] })
 })
 
 test('nothing is finished beyond the end of a copy', () => {
   const map = sameOffsets(() => 5)
-  expect(translatedJobs({ ...place, startOffset: 2, states: [done(3, 9)] }, map)?.states).toEqual([done(3, 4)])
-  expect(translatedJobs({ ...place, startOffset: 7, states: [done(8, 9)] }, map)).toMatchObject({
+  expect(translatedJobs({ ...topicPartition, startOffset: 2, states: [done(3, 9)] }, map)?.states).toEqual([done(3, 4)])
+  expect(translatedJobs({ ...topicPartition, startOffset: 7, states: [done(8, 9)] }, map)).toMatchObject({
     startOffset: 5,
     states: [],
   })

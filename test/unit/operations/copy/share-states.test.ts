@@ -3,7 +3,7 @@ import type { Cluster } from '../../../../src/client/index.ts'
 import { ShareStates } from '../../../../src/operations/copy/share-states.ts'
 import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
 
-const place = { topic: 'jobs', partition: 0 }
+const topicPartition = { topic: 'jobs', partition: 0 }
 
 /** Like Kafka after a reset of the offsets: the state has leader epoch 0, but the highest epoch so far still fences. */
 function resetCoordinator(): Cluster {
@@ -26,10 +26,15 @@ function resetCoordinator(): Cluster {
 }
 
 test('the state of a share group is read after Kafka has reset it', async () => {
-  expect(await new ShareStates(resetCoordinator()).read('workers', place)).toEqual({ startOffset: 5, states: [] })
+  expect(await new ShareStates(resetCoordinator()).read('workers', topicPartition)).toEqual({
+    startOffset: 5,
+    states: [],
+  })
 })
 
 test('the state of a share group is written to a partition that has had several leaders', async () => {
   const states = [{ firstOffset: 6, lastOffset: 6, deliveryState: 2, deliveryCount: 1 }]
-  expect(await new ShareStates(resetCoordinator()).write('workers', { ...place, startOffset: 5, states })).toBe(true)
+  expect(
+    await new ShareStates(resetCoordinator()).write('workers', { ...topicPartition, startOffset: 5, states }),
+  ).toBe(true)
 })

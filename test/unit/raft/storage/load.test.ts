@@ -80,8 +80,8 @@ test.each([
   ['Entry 4 is older', { lastDurableCrc: 7 }],
   ['Entry 2 is older', { lastDurableIndex: 2 }],
 ])('a Raft log that lags behind its quorum-state file is refused as damaged: %s', async (message, change) => {
-  const witnessed = { term: 2, votedFor: 1, lastDurableIndex: 4, lastDurableCrc: crcAt(4), ...change }
-  const loading = loadState(storeWith([[at(1)], [at(2)]]), witnessed as never, true)
+  const recordedState = { term: 2, votedFor: 1, lastDurableIndex: 4, lastDurableCrc: crcAt(4), ...change }
+  const loading = loadState(storeWith([[at(1)], [at(2)]]), recordedState as never, true)
   await expect(loading).rejects.toMatchObject({ message: expect.stringContaining(message), isDamage: true })
 })
 

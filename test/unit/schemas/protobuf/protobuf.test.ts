@@ -183,7 +183,7 @@ describe('comparing Protobuf schemas', () => {
     expect(await reasonsOf(reader, writer)).toEqual([])
   })
 
-  const withPlace = (type: string) =>
+  const withLocation = (type: string) =>
     proto3('import "p"; message Order { Place to = 1; }', { p: `message Place { optional ${type} zip = 1; }` })
 
   test.for([
@@ -220,7 +220,7 @@ describe('comparing Protobuf schemas', () => {
       order('int32 a = 1; int32 b = 2;'),
       'Fields a and b of shop.Order can be set together',
     ],
-    [withPlace('string'), withPlace('int32'), 'Field Place.zip (number 1) is string for the reader'],
+    [withLocation('string'), withLocation('int32'), 'Field Place.zip (number 1) is string for the reader'],
   ] as const)('names the field and the way out: %#', async ([reader, writer, reason]) => {
     expect(await reasonsOf(reader, writer)).toEqual([expect.stringContaining(reason)])
   })

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { inspectRecords } from '../../../../../src/node/rescue/stored-records.ts'
-import { patientStore } from '../../../../../src/operations/backup/patient-store.ts'
+import { retryingStore } from '../../../../../src/operations/backup/retrying-store.ts'
 import { createRealPlatform, openObjectStore } from '../../../../../src/platform/index.ts'
 import { sliceKey } from '../../../../../src/tiered/slices/index.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
@@ -102,7 +102,7 @@ test("a backup's listing repeats a page that has failed, and not the pages befor
     if (++requestCount % 3 === 0) return { status: 503, code: 'SlowDown' }
     return pageFor(url!, String)
   }, '[profile shop]\nmax_attempts = 1\n')
-  const objects = await patientStore(store, createRealPlatform().timers).list('')
+  const objects = await retryingStore(store, createRealPlatform().timers).list('')
   expect([objects.map(({ key }) => key).join(''), requestCount]).toEqual(['01234', 7])
 })
 
@@ -114,7 +114,7 @@ test.for([
   ],
   ['says how long it has waited for a page', 11_000, { unread: [expect.stringContaining('within 10 s')] }],
 ] as const)("a rescue's plan %s", async ([, pageMs, expected]) => {
-  const place = { topicId: 'A'.repeat(22), partition: 0, generation: 0, leaderEpoch: 0, maxTimestamp: 1 }
+  const topicPartition = { topicId: 'A'.repeat(22), partition: 0, generation: 0, leaderEpoch: 0, maxTimestamp: 1 }
   let nowMs = 0
   const dueTimes = new Map<() => void, number>()
   const set = (delayMs: number, onDue: () => void) => {
@@ -124,7 +124,9 @@ test.for([
   const { endpoint } = await setUp(({ url }) => {
     nowMs += pageMs
     for (const [onDue, dueMs] of dueTimes) if (dueMs <= nowMs) onDue()
-    return pageFor(url!, (page) => sliceKey('tiered/shop', { ...place, firstOffset: page + 3, endOffset: page + 4 }))
+    return pageFor(url!, (page) =>
+      sliceKey('tiered/shop', { ...topicPartition, firstOffset: page + 3, endOffset: page + 4 }),
+    )
   })
   const values = {
     remoteLogStorageSystemEnable: true,
@@ -134,7 +136,7 @@ test.for([
   const environment = { config: { logDirs: [], values }, platform: { timers: { set } } }
   const image = {
     clusterId: 'shop',
-    topics: { all: () => [{ name: 'orders', topicId: place.topicId, partitions: [place] }] },
+    topics: { all: () => [{ name: 'orders', topicId: topicPartition.topicId, partitions: [topicPartition] }] },
     configs: { of: () => new Map([['remote.storage.enable', 'true']]) },
   }
   expect(await inspectRecords(environment as never, image as never)).toMatchObject(expected)

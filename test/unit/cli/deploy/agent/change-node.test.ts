@@ -11,7 +11,7 @@ interface Script {
 }
 
 /** Changes a serving node in virtual time. `starts` has the files of each start. */
-async function change({ failing, unwritable = [], recoveryMs = 0 }: Script, witnessId?: number) {
+async function change({ failing, unwritable = [], recoveryMs = 0 }: Script, referenceNodeId?: number) {
   const state = { files: 'old', starts: [] as string[], said: '', error: '' }
   let nowMs = 0
   const host: LocalHost = {
@@ -44,7 +44,7 @@ async function change({ failing, unwritable = [], recoveryMs = 0 }: Script, witn
     mode: 'restart',
     mustJoin: true,
     nodeId: 1,
-    witnessId,
+    referenceNodeId,
     former: address,
     next: address,
     waitMs: 60_000,

@@ -4,7 +4,7 @@ import {
   decideStop,
   hasReached,
   judgeChange,
-  mayMend,
+  mayRestartUnready,
   type ProbeResult,
   type ProbeStep,
 } from '../../../../../src/cli/deploy/agent/decisions.ts'
@@ -113,9 +113,8 @@ test('a fenced node of 0.10 may stop unless the quorum needed it before it was f
 })
 
 test('a fenced voter waits for a missing one before it is mended', () => {
-  expect(mayMend(having('fenced'), { waitedMs: 0, limitMs })).toBe(true)
-  expect([0, 30_000].map((waitedMs) => mayMend(having('fenced', 'needed-by-quorum'), { waitedMs, limitMs }))).toEqual([
-    false,
-    true,
-  ])
+  expect(mayRestartUnready(having('fenced'), { waitedMs: 0, limitMs })).toBe(true)
+  expect(
+    [0, 30_000].map((waitedMs) => mayRestartUnready(having('fenced', 'needed-by-quorum'), { waitedMs, limitMs })),
+  ).toEqual([false, true])
 })

@@ -14,7 +14,7 @@ const timeoutMs = 150_000
 /** A listing takes one request for each thousand objects. One that has passed on a page in this time gets it again. */
 const listTimeoutMs = 30 * 60_000
 
-export interface PatientStore extends ObjectStore {
+export interface RetryingStore extends ObjectStore {
   /** True while a call runs that has missed its deadline. It may still read the chunks that it was given. */
   readonly hasAbandonedCalls: boolean
 }
@@ -27,7 +27,7 @@ interface Attempt {
 type Call<T> = (attempt: Attempt) => Promise<T>
 
 /** The same store, with a deadline for each call, and retries of failures that may pass. */
-export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): PatientStore {
+export function retryingStore(store: ObjectStore, timers: Pick<Timers, 'set'>): RetryingStore {
   let isClosed = false
   const abandoned = new Set<object>()
   const once = async <T>(call: Call<T>, limitMs: number): Promise<T> => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { patientStore } from '../../../../src/operations/backup/patient-store.ts'
+import { retryingStore } from '../../../../src/operations/backup/retrying-store.ts'
 import { type ObjectStore, pause } from '../../../../src/platform/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
 
@@ -19,7 +19,7 @@ async function pagesOf(...attempts: number[][]): Promise<string> {
     return []
   }
   const keys: string[] = []
-  const listing = patientStore({ list } as ObjectStore, timers).list('', { onPage: ([page]) => keys.push(page!.key) })
+  const listing = retryingStore({ list } as ObjectStore, timers).list('', { onPage: ([page]) => keys.push(page!.key) })
   await simulation.run(Promise.all([listing, pause(timers, 1440 * minuteMs)]), { maxVirtualMs: 1500 * minuteMs })
   return keys.join('')
 }

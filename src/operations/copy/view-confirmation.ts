@@ -5,12 +5,12 @@ import { isTransient } from './errors.ts'
 const quorumTimeoutMs = 2000
 
 /** `tryConfirmView` for a copy that may never reach most brokers. */
-export async function viewDoubt(
+export async function unconfirmedViewOf(
   cluster: Cluster,
   names: readonly string[] | null,
 ): Promise<UnconfirmedViewError | undefined> {
-  const doubt = await cluster.tryConfirmView(names)
-  if (doubt === undefined || !(await isInStepWithQuorum(cluster))) return doubt
+  const unconfirmed = await cluster.tryConfirmView(names)
+  if (unconfirmed === undefined || !(await isInStepWithQuorum(cluster))) return unconfirmed
   await cluster.retrying(() => cluster.refresh(names)) // the broker may have caught up only now
   return undefined
 }

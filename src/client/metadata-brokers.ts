@@ -8,7 +8,7 @@ export interface Address {
 }
 
 /** A broker that has answered a question which any broker can answer, such as Metadata or FindCoordinator. */
-export interface Informant {
+export interface MetadataBroker {
   readonly address: Address
   readonly connection: BrokerConnection
 }
@@ -22,9 +22,9 @@ const maxAddresses = 1000
  * Chooses the broker to ask. The client stays with one broker, so that it reads its own changes, until that broker fails
  * or is distrusted. Distrust only changes the order: the last broker that is left is still asked.
  */
-export class Informants {
+export class MetadataBrokers {
   /** The broker that is asked first, while its connection is open. */
-  current: Informant | undefined
+  current: MetadataBroker | undefined
   readonly #clock: Clock
   readonly #bootstrap: readonly Address[]
   /** The addresses that were distrusted, the latest last. Each has the time until which it counts as dropped. */
@@ -65,18 +65,18 @@ export class Informants {
     if (this.current !== undefined && addressText(this.current.address) === key) this.current = undefined
   }
 
-  inherit(other: Informants): void {
+  inherit(other: MetadataBrokers): void {
     for (const [key, untilMs] of other.#distrusted) this.#distrusted.set(key, untilMs)
   }
 
   /** The broker has the newest metadata. */
-  trust({ address, connection }: Informant): void {
+  trust({ address, connection }: MetadataBroker): void {
     this.#distrusted.delete(addressText(address))
     this.current = { address, connection }
   }
 
   /** A broker that is known to be dropped may stand in for a slow one, but the next question goes to the others again. */
-  onAnswer({ address, connection }: Informant): void {
+  onAnswer({ address, connection }: MetadataBroker): void {
     if (connection === this.current?.connection) return
     if (!this.isDropped(address) || this.current?.connection.isOpen !== true) this.current = { address, connection }
   }

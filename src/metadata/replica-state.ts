@@ -11,17 +11,20 @@ import { noLeader } from './records.ts'
  *                   place until the next election. It may lack any record
  *     none          it may lack any record
  */
-export type Standing = 'in-sync' | 'eligible' | 'placeholder' | 'none'
+export type ReplicaState = 'in-sync' | 'eligible' | 'placeholder' | 'none'
 
 export type Membership = Pick<PartitionImage, 'isr' | 'elr' | 'leader' | 'leaderRecoveryState'>
 
-export function standingOf({ isr, elr, leader, leaderRecoveryState }: Membership, brokerId: BrokerId): Standing {
+export function replicaStateOf(
+  { isr, elr, leader, leaderRecoveryState }: Membership,
+  brokerId: BrokerId,
+): ReplicaState {
   if (!isr.includes(brokerId)) return elr.includes(brokerId) ? 'eligible' : 'none'
   return leader === noLeader && leaderRecoveryState === 'recovering' ? 'placeholder' : 'in-sync'
 }
 
 /** True if the replica is known to have every acknowledged record. */
 export function isTrusted(partition: Membership, brokerId: BrokerId): boolean {
-  const standing = standingOf(partition, brokerId)
-  return standing === 'in-sync' || standing === 'eligible'
+  const replicaState = replicaStateOf(partition, brokerId)
+  return replicaState === 'in-sync' || replicaState === 'eligible'
 }

@@ -3,7 +3,7 @@ import { counted, partitionName } from '../../base/index.ts'
 import type { WaitingPartition } from '../../client/index.ts'
 import { table } from '../terminal/output.ts'
 
-interface Stake {
+interface ElectionPreview {
   readonly name: string
   /** Of the longest sound log that is not awaited. Null if no broker has reported one. */
   readonly endOffset: number | null
@@ -16,7 +16,7 @@ interface Stake {
 }
 
 /** `names` are partitions without a leader. `waiting` is empty if the controller cannot describe them. */
-export function stakesOf(names: readonly string[], waiting: readonly WaitingPartition[]): Stake[] {
+export function previewsOf(names: readonly string[], waiting: readonly WaitingPartition[]): ElectionPreview[] {
   const byName = new Map(waiting.map((each) => [partitionName(each), each]))
   return names.map((name) => {
     const { logs = [], brokerIds = [], reason } = byName.get(name) ?? {}
@@ -33,9 +33,9 @@ export function stakesOf(names: readonly string[], waiting: readonly WaitingPart
   })
 }
 
-export function stakesText(stakes: readonly Stake[]): string {
-  if (stakes.length === 0) return 'No election is needed\n'
-  const replicaText = ({ brokerId, state, offsetCount }: Stake['atStake'][number]) =>
+export function previewText(previews: readonly ElectionPreview[]): string {
+  if (previews.length === 0) return 'No election is needed\n'
+  const replicaText = ({ brokerId, state, offsetCount }: ElectionPreview['atStake'][number]) =>
     `${offsetCount === null ? 'any later records' : `up to ${counted(offsetCount, 'record')}`} on broker ${brokerId} (${state})`
   return table(
     [
@@ -43,6 +43,6 @@ export function stakesText(stakes: readonly Stake[]): string {
       { title: 'LONGEST RUNNING LOG ENDS AT', value: ({ endOffset }) => endOffset },
       { title: 'AT STAKE', value: ({ atStake }) => atStake.map(replicaText).join(', ') || 'unknown' },
     ],
-    stakes,
+    previews,
   )
 }
