@@ -59,3 +59,9 @@ export function partitionName(topicPartition: TopicPartition): string
 export function partitionName(topic: string | TopicPartition, partition?: number): string {
   return typeof topic === 'string' ? `${topic}-${partition}` : `${topic.topic}-${topic.partition}`
 }
+
+/** A topic's uploads from one period of tiering, which are to be deleted. The metadata lists them, and the tiered store deletes them. */
+export interface DeletedGeneration {
+  readonly topicId: Uuid
+  readonly generation: number
+}

@@ -43,6 +43,7 @@ export {
   type BrokerEpoch,
   type BrokerId,
   type ControllerEpoch,
+  type DeletedGeneration,
   isUuid,
   type LeaderEpoch,
   type Offset,

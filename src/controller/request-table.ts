@@ -4,8 +4,9 @@
  */
 
 import { type BrokerId, type Shape, shapes } from '../base/index.ts'
-import type { AclBinding, AclFilter, BrokerImage, MetadataImage } from '../metadata/index.ts'
+import type { BrokerImage, MetadataImage } from '../metadata/index.ts'
 import type { Clock, Random } from '../platform/index.ts'
+import type { AclBinding, AclFilter } from '../protocol/index.ts'
 import { createAcls, deleteAcls } from './access/acls.ts'
 import { type AlterQuotaRequest, alterClientQuotas } from './access/client-quotas.ts'
 import { type AlterCredentialsRequest, alterCredentials } from './access/credentials.ts'

@@ -8,8 +8,8 @@ import {
   schemaRegistryListenerName,
   schemasTopic,
 } from '../config/index.ts'
-import { type AclBinding, aclPatternOf, aclPrincipalOf, clusterResourceName, encodeAcl } from '../metadata/index.ts'
 import { createRealPlatform, maxStoreBytes, selfSignedCertificate } from '../platform/index.ts'
+import { type AclBinding, aclPatternOf, aclPrincipalOf, clusterResourceName, encodeAcl } from '../protocol/index.ts'
 import {
   type AllowRule,
   ruleResources,

@@ -1,5 +1,5 @@
 import { PersistentMap, type PersistentMapEdit, stringBytes, type Uuid } from '../base/index.ts'
-import { type AclBinding, type AclFilter, aclCodes, appliesTo } from './acls.ts'
+import { type AclBinding, type AclFilter, aclCodes, appliesTo } from '../protocol/index.ts'
 
 export interface AccessControlEntry extends AclBinding {
   readonly type: 'AccessControlEntry'

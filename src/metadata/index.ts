@@ -26,18 +26,7 @@
  * not.
  */
 
-export {
-  type Acl,
-  aclCovers,
-  aclOperations,
-  aclPatternOf,
-  aclPrincipalOf,
-  decodeAcl,
-  encodeAcl,
-  grantCommand,
-} from './acl-names.ts'
 export type { AccessControlEntry, AclTable } from './acl-table.ts'
-export { type AclBinding, type AclFilter, aclCodes, clusterResourceName, matchesAclFilter } from './acls.ts'
 export type { MetadataDelta } from './delta.ts'
 export { MetadataDeltaBuilder } from './delta-builder.ts'
 export {
@@ -126,7 +115,6 @@ export { retentionResource } from './retention-notes.ts'
 export { findCredential, findQuota } from './security.ts'
 export { imageOfSnapshot, snapshotDelta, snapshotRecords } from './snapshot.ts'
 export {
-  type DeletedGeneration,
   deletionKeyOf,
   pendingDeletionsOf,
   storeIdKey,

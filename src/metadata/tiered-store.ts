@@ -5,16 +5,11 @@
  *     id                                  the name of the store's marker object, while the store is in use
  *     deleted.<topic id>-<generation>     the objects of that generation and of earlier ones are yet to be deleted
  */
-import type { Uuid } from '../base/index.ts'
+import type { DeletedGeneration, Uuid } from '../base/index.ts'
 import type { MetadataImage } from './image.ts'
 
 export const tieredStoreResource = { resourceType: 'broker', resourceName: 'tiered-store' } as const
 export const storeIdKey = 'id'
-
-export interface DeletedGeneration {
-  readonly topicId: Uuid
-  readonly generation: number
-}
 
 const notesOf = ({ configs }: Pick<MetadataImage, 'configs'>) => configs.of('broker', tieredStoreResource.resourceName)
 

@@ -7,6 +7,7 @@
  *                     `FetchRequest` is both the declaration and the type of what decoding it gives.
  * - `apis.ts`         every declared API by name and by key.
  * - `errors.ts`       Kafka's error codes.
+ * - `acls/`           the numbers and the names of an ACL's parts, which brokers, clients and commands share.
  * - `encoding/`       `decodeMessage` and `encodeMessage`, whose codec is generated for each (message, version) when it is
  *                     first used. Also headers and frames, messages in internal topics, and primitive types.
  * - `checksums/`      those of batches, and those that guard frames between brokers.
@@ -41,6 +42,24 @@
  * Sources: Kafka's message definitions; KIP-482 (flexible versions), KIP-98 (batch format 2); the LZ4 frame format.
  */
 
+export {
+  type Acl,
+  aclCovers,
+  aclOperations,
+  aclPatternOf,
+  aclPrincipalOf,
+  decodeAcl,
+  encodeAcl,
+  grantCommand,
+} from './acls/acl-names.ts'
+export {
+  type AclBinding,
+  type AclFilter,
+  aclCodes,
+  appliesTo,
+  clusterResourceName,
+  matchesAclFilter,
+} from './acls/acls.ts'
 export { type Api, apiByKey, apiName, apis, ownApis } from './apis.ts'
 export { type BatchOptions, type BatchStamps, buildBatch, type RecordInput } from './batches/batch-builder.ts'
 export { batchChecker, findSoundRun } from './batches/batch-run.ts'

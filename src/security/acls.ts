@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache'
 import { type IpRange, ipAddressOf, ipRangeOf } from '../base/index.ts'
-import { type AclBinding, type AclTable, aclCodes } from '../metadata/index.ts'
+import type { AclTable } from '../metadata/index.ts'
+import { type AclBinding, aclCodes } from '../protocol/index.ts'
 
 export type Operation = Exclude<keyof typeof aclCodes.operation, 'all'>
 export type ResourceType = 'topic' | 'group' | 'cluster' | 'transactionalId' | 'user'

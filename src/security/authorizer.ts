@@ -1,5 +1,6 @@
 import { maxTopicLength } from '../base/index.ts'
-import { type AclTable, aclCodes, clusterResourceName, type MetadataImage } from '../metadata/index.ts'
+import type { AclTable, MetadataImage } from '../metadata/index.ts'
+import { aclCodes, clusterResourceName } from '../protocol/index.ts'
 import { decide, type Operation, Requester, type ResourceType, sampleTopics, type Verdict } from './acls.ts'
 import type { DenialLog } from './denial-log.ts'
 import type { Principal } from './principal.ts'

@@ -1,6 +1,6 @@
 import { dashed, nameText, noSafeCommand, RepeatedLines, suggested } from '../base/index.ts'
-import { grantCommand } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
+import { grantCommand } from '../protocol/index.ts'
 import type { Counter, Logger, Metrics } from '../telemetry/index.ts'
 import type { Operation, Requester, ResourceType, Verdict } from './acls.ts'
 

@@ -1,5 +1,5 @@
+import type { DeletedGeneration } from '../base/index.ts'
 import { forEachBounded, type Uuid } from '../base/index.ts'
-import type { DeletedGeneration } from '../metadata/index.ts'
 import { pauseUnlessAborted, trustedNow } from '../platform/index.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { PartitionKeys } from './keys.ts'

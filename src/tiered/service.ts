@@ -1,6 +1,5 @@
-import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
+import type { DeletedGeneration, LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { LogStartState, PartitionLog, RemoteLog } from '../log/index.ts'
-import type { DeletedGeneration } from '../metadata/index.ts'
 
 /** The broker's settings for one thread. They are read at each use, except for the sizes. */
 export interface TieredSettings {

@@ -1,5 +1,5 @@
 /** Bit sets for "include authorized operations". A bit's number is Kafka's ACL operation code. */
-import { aclCodes, aclOperations } from '../../metadata/index.ts'
+import { aclCodes, aclOperations } from '../../protocol/index.ts'
 import type { Permissions } from '../../security/index.ts'
 
 /** The value when the client did not ask for authorized operations. */

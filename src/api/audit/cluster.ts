@@ -1,7 +1,6 @@
 /** Audit rules for settings, security and the cluster's members. */
 import { addressText } from '../../base/index.ts'
-import { decodeAcl } from '../../metadata/index.ts'
-import { apis, configOperations, ownApis, resourceTypes, scramMechanisms } from '../../protocol/index.ts'
+import { apis, configOperations, decodeAcl, ownApis, resourceTypes, scramMechanisms } from '../../protocol/index.ts'
 import type { AskedResource } from '../configs/config-resources.ts'
 import { type Attempt, type AuditRule, codesBy, defineRule, shownSetting } from './rule.ts'
 

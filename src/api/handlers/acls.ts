@@ -1,7 +1,15 @@
 /** DescribeAcls, CreateAcls and DeleteAcls, 1 to 3. Without an authorizer they answer SECURITY_DISABLED. */
 
-import { type AclBinding, type AclFilter, matchesAclFilter } from '../../metadata/index.ts'
-import { aclResourceFields, apis, ErrorCode, encodeArray, type MessageType } from '../../protocol/index.ts'
+import {
+  type AclBinding,
+  type AclFilter,
+  aclResourceFields,
+  apis,
+  ErrorCode,
+  encodeArray,
+  type MessageType,
+  matchesAclFilter,
+} from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf, outcomeFieldsOf } from '../errors.ts'
 import { heapClientOf } from '../limits/heap-client.ts'

@@ -2,9 +2,8 @@
 import { messageOf, nameText, RookeryError } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, RequestRefusedError } from '../../client/index.ts'
-import { type Acl, aclCovers, aclPatternOf } from '../../metadata/index.ts'
 import { scheduleTargets, writersIn } from '../../operations/writers/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { type Acl, aclCovers, aclPatternOf, ErrorCode } from '../../protocol/index.ts'
 import { note } from '../terminal/output.ts'
 
 interface Schedule {

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { counted, dashed } from '../../base/index.ts'
 import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
-import { type Acl, aclPatternOf, aclPrincipalOf } from '../../metadata/index.ts'
+import { type Acl, aclPatternOf, aclPrincipalOf } from '../../protocol/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
 import { grantLines, noteSchedulesOfAcls } from '../acls/schedule-grants.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'

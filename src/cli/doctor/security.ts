@@ -7,9 +7,8 @@ import {
   isPermissionFault,
   type SecurityError,
 } from '../../client/index.ts'
-import { type Acl, aclCodes, aclOperations, grantCommand } from '../../metadata/index.ts'
 import { authorityOf } from '../../platform/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+import { type Acl, aclCodes, aclOperations, apis, ErrorCode, grantCommand } from '../../protocol/index.ts'
 import type { Target } from '../connection/client-settings.ts'
 import { durationText } from '../terminal/output.ts'
 import { reachableBroker } from './cluster-checks.ts'

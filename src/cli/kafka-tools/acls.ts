@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import type { Acl } from '../../metadata/index.ts'
+import type { Acl } from '../../protocol/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
 import { UsageError } from '../exit.ts'
 import { confirmed } from '../terminal/output.ts'

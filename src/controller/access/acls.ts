@@ -1,15 +1,13 @@
 import { ipRangeOf, type Uuid } from '../../base/index.ts'
+import type { AccessControlEntry, MetadataImage, MetadataRecord } from '../../metadata/index.ts'
 import {
-  type AccessControlEntry,
   type AclBinding,
   type AclFilter,
   aclCodes,
   clusterResourceName,
-  type MetadataImage,
-  type MetadataRecord,
   matchesAclFilter,
-} from '../../metadata/index.ts'
-import { stringSizeFault } from '../../protocol/index.ts'
+  stringSizeFault,
+} from '../../protocol/index.ts'
 import { type Decision, maxRecordsPerRequest } from '../decision.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 

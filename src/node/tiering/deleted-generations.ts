@@ -1,8 +1,7 @@
-import { type BrokerId, maxTimerMs, messageOf } from '../../base/index.ts'
+import { type BrokerId, type DeletedGeneration, maxTimerMs, messageOf } from '../../base/index.ts'
 import { isTieredTopic, tieringGenerationOf } from '../../config/index.ts'
 import type { Coordination } from '../../control-plane/index.ts'
 import {
-  type DeletedGeneration,
   deletionKeyOf,
   type MetadataDelta,
   type MetadataImage,

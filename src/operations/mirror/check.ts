@@ -3,8 +3,8 @@
 import { forEachBounded, isTrue, listText, nameText } from '../../base/index.ts'
 import { type Cluster, describeConfigs, listFeatures } from '../../client/index.ts'
 import { type AnyKey, brokerKeys, groupKeys } from '../../config/index.ts'
-import { type Acl, aclCodes, metadataVersion } from '../../metadata/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+import { metadataVersion } from '../../metadata/index.ts'
+import { type Acl, aclCodes, apis, ErrorCode } from '../../protocol/index.ts'
 import {
   copySelectorOf,
   isScheduleTopic,

@@ -4,7 +4,7 @@ import { nameText } from '../../base/index.ts'
 import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
-import { aclCovers } from '../../metadata/index.ts'
+import { aclCovers } from '../../protocol/index.ts'
 import {
   clusterState,
   describeTopics,

@@ -4,7 +4,7 @@
  */
 import { nameText } from '../../base/index.ts'
 import { type Cluster, isMissingApi, isPermissionFault } from '../../client/index.ts'
-import type { Acl } from '../../metadata/index.ts'
+import type { Acl } from '../../protocol/index.ts'
 import { Grants, uncheckedText } from '../writers/index.ts'
 import { type Finding, namesText, problem, warning } from './finding.ts'
 import { sharedHistories } from './lost-state.ts'

@@ -1,8 +1,7 @@
 import { isTrue } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, isPermissionFault, RequestRefusedError, readBrokerSettings } from '../../client/index.ts'
-import { type Acl, aclCovers } from '../../metadata/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { type Acl, aclCovers, ErrorCode } from '../../protocol/index.ts'
 
 export const everyone = 'User:*'
 

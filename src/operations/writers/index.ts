@@ -6,7 +6,7 @@
 import { isLegalTopicName, nameText, someOf } from '../../base/index.ts'
 import { type Cluster, describeTopicSettings, type FailedJob, type LetterCheck } from '../../client/index.ts'
 import { scheduleTargetOf } from '../../config/index.ts'
-import type { Acl } from '../../metadata/index.ts'
+import type { Acl } from '../../protocol/index.ts'
 import { everyone, Grants } from './grants.ts'
 
 export { Grants }

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Uuid } from '../../../src/base/index.ts'
 import { type AccessControlEntry, AclTable } from '../../../src/metadata/acl-table.ts'
-import { type AclFilter, matchesAclFilter } from '../../../src/metadata/index.ts'
+import { type AclFilter, matchesAclFilter } from '../../../src/protocol/index.ts'
 
 // Few names and many principals, or the reverse, make the lists long enough to be divided.
 const names = fc.oneof(

@@ -1,6 +1,5 @@
-/** ACLs have their own face because they load `metadata/`, which other commands do not need. */
-import { type Acl, aclCodes, decodeAcl, encodeAcl } from '../../../metadata/index.ts'
-import { apis } from '../../../protocol/index.ts'
+/** Lists, creates and deletes ACLs. */
+import { type Acl, aclCodes, apis, decodeAcl, encodeAcl } from '../../../protocol/index.ts'
 import type { Cluster } from '../../cluster.ts'
 import { expectNoError } from '../../errors.ts'
 

@@ -1,8 +1,7 @@
 import { listAcls } from '../../../client/admin/acls/index.ts'
 import { type Cluster, listUsers, RequestRefusedError } from '../../../client/index.ts'
 import { superUsersOf } from '../../../config/index.ts'
-import { type Acl, aclOperations } from '../../../metadata/index.ts'
-import { ErrorCode } from '../../../protocol/index.ts'
+import { type Acl, aclOperations, ErrorCode } from '../../../protocol/index.ts'
 import type { CallContext } from './call.ts'
 import type { Input } from './input.ts'
 

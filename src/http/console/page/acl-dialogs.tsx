@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Acl } from '../../../metadata/index.ts'
+import type { Acl } from '../../../protocol/index.ts'
 import { type Answers, call } from './calls.ts'
 import { counted, visible } from './format.ts'
 import { useLogin } from './login.tsx'

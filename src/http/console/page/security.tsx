@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Acl } from '../../../metadata/index.ts'
+import type { Acl } from '../../../protocol/index.ts'
 import { AclDialog, aclKey, aclText, DeleteAclDialog } from './acl-dialogs.tsx'
 import { link, type Params, replaceAddress } from './address.ts'
 import { usePolled } from './calls.ts'

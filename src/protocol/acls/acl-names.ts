@@ -1,6 +1,6 @@
 /** ACLs as people write them: with names in place of the protocol's numbers. */
 
-import { dashed, suggested } from '../base/index.ts'
+import { dashed, suggested } from '../../base/index.ts'
 import { type AclBinding, aclCodes } from './acls.ts'
 
 type Names<Kind extends keyof typeof aclCodes> = keyof (typeof aclCodes)[Kind]
