@@ -8,9 +8,9 @@ import type { BuildOptions, ChunkingContext, Plugin } from 'rolldown'
 
 /** Workers look up their tasks by export name, and only an entry keeps all its exports. */
 const workerTasks = {
-  'chunks/recode-task': 'src/protocol/compression/recode.ts',
-  'chunks/walk-task': 'src/protocol/compression/compressed-walk.ts',
-  'chunks/schema-task': 'src/schemas/tasks.ts',
+  'chunks/recode-task': 'src/foundation/protocol/compression/recode.ts',
+  'chunks/walk-task': 'src/foundation/protocol/compression/compressed-walk.ts',
+  'chunks/schema-task': 'src/foundation/schemas/tasks.ts',
 }
 
 /**
@@ -18,23 +18,23 @@ const workerTasks = {
  * cycles. Rolldown alone makes a chunk for each set of importers, and Node resolves each import between them.
  */
 const layers = {
-  base: 'src/base/index.ts',
-  platform: 'src/platform/index.ts',
-  records: 'src/protocol/batches/records.ts',
-  'unpack-limits': 'src/protocol/compression/unpack-limits.ts',
-  walk: 'src/protocol/compression/compressed-walk.ts',
-  protocol: 'src/protocol/index.ts',
-  telemetry: 'src/telemetry/index.ts',
-  'kafka-client': 'src/network/kafka-client.ts',
-  network: 'src/network/index.ts',
-  config: 'src/config/index.ts',
-  metadata: 'src/metadata/index.ts',
-  security: 'src/security/index.ts',
-  log: 'src/log/index.ts',
-  'control-plane': 'src/control-plane/thread/control-program.ts',
-  transaction: 'src/transaction/index.ts',
-  group: 'src/group/index.ts',
-  node: 'src/node/index.ts',
+  base: 'src/foundation/base/index.ts',
+  platform: 'src/foundation/platform/index.ts',
+  records: 'src/foundation/protocol/batches/records.ts',
+  'unpack-limits': 'src/foundation/protocol/compression/unpack-limits.ts',
+  walk: 'src/foundation/protocol/compression/compressed-walk.ts',
+  protocol: 'src/foundation/protocol/index.ts',
+  telemetry: 'src/foundation/telemetry/index.ts',
+  'kafka-client': 'src/foundation/network/kafka-client.ts',
+  network: 'src/foundation/network/index.ts',
+  config: 'src/foundation/config/index.ts',
+  metadata: 'src/control-plane/metadata/index.ts',
+  security: 'src/control-plane/security/index.ts',
+  log: 'src/storage/log/index.ts',
+  'control-plane': 'src/control-plane/coordination/thread/control-program.ts',
+  transaction: 'src/broker/coordinators/transaction/index.ts',
+  group: 'src/broker/coordinators/group/index.ts',
+  node: 'src/broker/node/index.ts',
 }
 
 let layerOfModule: Map<string, string> | undefined
@@ -66,7 +66,7 @@ function licenseComment(title: string, name: string): string {
 
 /** The console's page, with Preact and jsdiff inside. */
 export const consolePage = {
-  input: 'src/http/console/page/main.tsx',
+  input: 'src/broker/http/console/page/main.tsx',
   platform: 'browser',
   // The image is built without the root's tsconfig.json.
   tsconfig: false,
@@ -81,7 +81,7 @@ export const consolePage = {
       name: 'static-files',
       generateBundle() {
         for (const fileName of ['index.html', 'style.css', 'icon.svg']) {
-          this.emitFile({ type: 'asset', fileName, source: readFileSync(`src/http/console/page/${fileName}`) })
+          this.emitFile({ type: 'asset', fileName, source: readFileSync(`src/broker/http/console/page/${fileName}`) })
         }
       },
     },
@@ -118,7 +118,7 @@ const shortMarks: Plugin = {
   generateBundle({ format }, bundle) {
     if (format !== 'cjs') return
     for (const file of Object.values(bundle)) {
-      if (file.type === 'chunk') file.code = file.code.replace(/^(\/\/(?:#region)? src\/[\w-]+\/).*/gm, '$1')
+      if (file.type === 'chunk') file.code = file.code.replace(/^(\/\/(?:#region)? src\/[\w-]+\/[\w-]+\/).*/gm, '$1')
     }
   },
 }
@@ -182,17 +182,21 @@ export default [
       vitest: 'src/vitest.ts',
       'cli/main': 'src/cli/main.ts',
       // Beside the chunks that start them, as their sources are. The CommonJS build starts the same files.
-      'chunks/offload-worker': 'src/platform/real/threads/offload-worker.ts',
-      'chunks/thread-main': 'src/platform/real/threads/thread-main.ts',
-      'chunks/control-program': 'src/control-plane/thread/control-program.ts',
-      'chunks/data-program': 'src/node/threads/data-program.ts',
+      'chunks/offload-worker': 'src/foundation/platform/real/threads/offload-worker.ts',
+      'chunks/thread-main': 'src/foundation/platform/real/threads/thread-main.ts',
+      'chunks/control-program': 'src/control-plane/coordination/thread/control-program.ts',
+      'chunks/data-program': 'src/broker/node/threads/data-program.ts',
       ...workerTasks,
     },
     platform: 'node',
     external,
     preserveEntrySignatures: 'allow-extension', // the groups require it
     // A command that only calls brokers then loads no server, no consumer, and no check of compressed batches.
-    treeshake: { moduleSideEffects: [{ test: /src[\\/](?:network|protocol|client)[\\/]/, sideEffects: false }] },
+    treeshake: {
+      moduleSideEffects: [
+        { test: /src[\\/](?:foundation[\\/](?:network|protocol)|client[\\/]engine)[\\/]/, sideEffects: false },
+      ],
+    },
     output: {
       dir: 'dist',
       codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: layerOf, debugName: 'layers' }] },

@@ -1,5 +1,5 @@
 /**
- * Compiles src/protocol/kernels/*.as into module.ts. With --check it fails if the committed file differs.
+ * Compiles src/foundation/protocol/kernels/*.as into module.ts. With --check it fails if the committed file differs.
  * The compiler has 100 MB, so it is no dependency. This script installs it into node_modules/.cache.
  */
 import { execFileSync } from 'node:child_process'
@@ -13,7 +13,7 @@ const compilerVersion = '0.28.20'
 const memoryPages = '132'
 
 const root = join(import.meta.dirname, '..')
-const sources = join(root, 'src/protocol/kernels')
+const sources = join(root, 'src/foundation/protocol/kernels')
 const target = join(sources, 'module.ts')
 const cache = join(root, `node_modules/.cache/assemblyscript-${compilerVersion}`)
 const compiler = join(cache, 'node_modules/assemblyscript/dist/asc.js')

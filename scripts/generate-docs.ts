@@ -8,10 +8,17 @@ import { readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { benchFiles, benchParts } from '../bench/manual.ts'
-import { servedApis } from '../src/api/index.ts'
+import { servedApis } from '../src/broker/api/index.ts'
+import { metricSections } from '../src/broker/http/metrics/index.ts'
 import { createProgram } from '../src/cli/program.ts'
-import { type AnyKey, brokerKeys, brokerSynonymsOf, groupKeys, saslKeys, topicKeys } from '../src/config/index.ts'
-import { metricSections } from '../src/http/metrics/index.ts'
+import {
+  type AnyKey,
+  brokerKeys,
+  brokerSynonymsOf,
+  groupKeys,
+  saslKeys,
+  topicKeys,
+} from '../src/foundation/config/index.ts'
 import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 import { surfaceLists } from './surface/lists.ts'
 
@@ -37,11 +44,11 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'docs/reference/benchmarks.md': measured('failover', 'rates', 'applications', 'jobs', 'cloud', 'start'),
   'docs/reference/commands.md': { commands },
   'docs/reference/node-consumer.md': {
-    'consume-options': members('Option', '../public-client/consume-types.ts', 'ConsumeOptions'),
-    'consumer-members': members('Member of the consumer', '../public-client/consume-types.ts', 'Consumer'),
-    'status-members': members('Field', '../base/client-api.ts', 'ConsumerStatus'),
-    'partition-status-members': members('Field of a partition', '../base/client-api.ts', 'PartitionStatus'),
-    'read-options': members('Option', '../public-client/consume-types.ts', 'ReadOptions'),
+    'consume-options': members('Option', '../client/api/consume-types.ts', 'ConsumeOptions'),
+    'consumer-members': members('Member of the consumer', '../client/api/consume-types.ts', 'Consumer'),
+    'status-members': members('Field', '../foundation/base/client-api.ts', 'ConsumerStatus'),
+    'partition-status-members': members('Field of a partition', '../foundation/base/client-api.ts', 'PartitionStatus'),
+    'read-options': members('Option', '../client/api/consume-types.ts', 'ReadOptions'),
   },
   'docs/reference/kafka.md': { apis },
   'docs/reference/metrics.md': { metrics },

@@ -9,8 +9,8 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { cp, glob, truncate, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import type { KafkaClient } from '../src/network/index.ts'
-import { apis, buildBatch, ErrorCode } from '../src/protocol/index.ts'
+import type { KafkaClient } from '../src/foundation/network/index.ts'
+import { apis, buildBatch, ErrorCode } from '../src/foundation/protocol/index.ts'
 import { connect } from '../test/support/clients/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../test/support/clients/producing.ts'
 import { until } from '../test/support/condition.ts'
@@ -47,7 +47,7 @@ await write(resolve(checkout), join(dataFixturesFolder, name))
 async function write(checkout: string, target: string): Promise<void> {
   await using folder = await temporaryFolder()
   // The registry and the new groups came with the same release.
-  const hasNewGroups = existsSync(join(checkout, 'src/share'))
+  const hasNewGroups = hasSource('share')
   const options = fixtureOptions(folder.path, hasNewGroups)
   const config = { ...options.config, 'log.cleaner.backoff.ms': 50 }
   await using broker = await BrokerProcess.start({ ...options, config, checkout })
@@ -64,7 +64,7 @@ async function write(checkout: string, target: string): Promise<void> {
     await writeNewGroups(client)
     await (await registryOf(broker)).register('orders-value', avroRecord('order'))
   }
-  if (existsSync(join(checkout, 'src/config/topic-state.ts'))) await writeMovedTopics(client)
+  if (hasSource('config/topic-state.ts')) await writeMovedTopics(client)
   const configs = [{ name: 'message.max.bytes', configOperation: 0, value: '2000000' }]
   const resources = [{ resourceType: brokerResource, resourceName: '', configs }]
   await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
@@ -184,4 +184,9 @@ async function losePower(broker: BrokerProcess, path: string): Promise<void> {
   for await (const segment of glob(join(path, '*/events-0/*.log'))) {
     await truncate(segment, buildBatch(fixtureBatch('event=0')).length)
   }
+}
+
+/** `path` is from before 0.12, which moved the folders. That release and all later ones have everything that is asked here. */
+function hasSource(path: string): boolean {
+  return existsSync(join(checkout!, 'src', path)) || existsSync(join(checkout!, 'src/broker'))
 }

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { messageOf } from '../src/base/index.ts'
+import { messageOf } from '../src/foundation/base/index.ts'
 import { ClusterProcesses } from '../test/support/processes/cluster-processes.ts'
 import { freePorts } from '../test/support/processes/free-ports.ts'
 import { propertiesOf } from '../test/support/processes/kafka-broker.ts'

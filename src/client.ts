@@ -28,5 +28,5 @@ export type {
   TopicOptions,
   Transaction,
   TransactionOptions,
-} from './public-client/index.ts'
-export { ClientError, connect } from './public-client/index.ts'
+} from './client/api/index.ts'
+export { ClientError, connect } from './client/api/index.ts'

@@ -20,8 +20,7 @@
  * - After `stop` nothing of it is left: no socket, no timer, no temporary folder.
  */
 
-export { RookeryError } from './base/index.ts'
-export { ConfigError, type ConfigProblem, type SettingValue } from './config/index.ts'
+export type { TopicDeclaration } from './broker/node/index.ts'
 export {
   type AllowedOperation,
   type AllowRule,
@@ -68,5 +67,6 @@ export {
   type WaitOptions,
   type WithSchemaRegistry,
 } from './embedding/index.ts'
-export type { TopicDeclaration } from './node/index.ts'
-export { DirectoryLockedError, FileError, NetworkError } from './platform/index.ts'
+export { RookeryError } from './foundation/base/index.ts'
+export { ConfigError, type ConfigProblem, type SettingValue } from './foundation/config/index.ts'
+export { DirectoryLockedError, FileError, NetworkError } from './foundation/platform/index.ts'

@@ -22,5 +22,5 @@ export type {
   QueueOptions,
   Worker,
   WorkOptions,
-} from './queue/index.ts'
-export { openQueue, QueueError, work } from './queue/index.ts'
+} from './client/queue/index.ts'
+export { openQueue, QueueError, work } from './client/queue/index.ts'

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { accepted, connect } from '../../test/support/clients/requests.ts'
 import { cpuSeconds } from '../../test/support/processes/programs.ts'
 import type { BenchOptions, Context } from '../benchmark.ts'

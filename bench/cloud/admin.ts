@@ -1,6 +1,6 @@
-import { KafkaClient } from '../../src/network/index.ts'
-import { createRealPlatform } from '../../src/platform/index.ts'
-import { apis, errorName } from '../../src/protocol/index.ts'
+import { KafkaClient } from '../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
+import { apis, errorName } from '../../src/foundation/protocol/index.ts'
 import { setTopicConfig } from '../../test/support/clients/requests.ts'
 import { hostOf, kafkaPort } from './network.ts'
 

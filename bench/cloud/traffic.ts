@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { buildBatch, errorName } from '../../src/protocol/index.ts'
+import { buildBatch, errorName } from '../../src/foundation/protocol/index.ts'
 import {
   encodeBatch,
   type FetchPosition,

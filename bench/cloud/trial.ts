@@ -1,4 +1,4 @@
-import { processorTicks } from '../../src/platform/index.ts'
+import { processorTicks } from '../../src/foundation/platform/index.ts'
 import { cpuSeconds } from '../../test/support/processes/programs.ts'
 import type { Figures } from '../report/rows.ts'
 import { companyFigure, meterCompany } from '../rig/company.ts'

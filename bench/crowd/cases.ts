@@ -1,4 +1,4 @@
-import { apis, encodeRequest } from '../../src/protocol/index.ts'
+import { apis, encodeRequest } from '../../src/foundation/protocol/index.ts'
 import { encodeBatch, fetchFrame, produceError, produceFrame } from '../load/frames.ts'
 
 /** Many connections that repeat one request. */

@@ -1,5 +1,5 @@
-import { eligibleLeaderReplicas } from '../../src/metadata/index.ts'
-import { apis, ErrorCode, errorName } from '../../src/protocol/index.ts'
+import { eligibleLeaderReplicas } from '../../src/control-plane/metadata/index.ts'
+import { apis, ErrorCode, errorName } from '../../src/foundation/protocol/index.ts'
 import type { ClusterProcesses } from '../../test/support/processes/cluster-processes.ts'
 import { ClusterClient, nodeIds } from '../rig/cluster-client.ts'
 import { until } from '../rig/waiting.ts'

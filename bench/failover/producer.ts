@@ -1,4 +1,4 @@
-import { apis, buildBatch, ErrorCode } from '../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import { connect, readPartition } from '../../test/support/clients/kafka-connection.ts'
 import type { ClusterProcesses } from '../../test/support/processes/cluster-processes.ts'
 import { nodeIds } from '../rig/cluster-client.ts'

@@ -1,4 +1,4 @@
-import { counted } from '../../src/base/index.ts'
+import { counted } from '../../src/foundation/base/index.ts'
 
 export interface Load {
   readonly name: string

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { counted } from '../../src/base/index.ts'
+import { counted } from '../../src/foundation/base/index.ts'
 import { v8BackgroundSeconds } from '../rig/jit-compiler.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
 import type { Channel, ChannelOptions, Side, Site, System } from './system.ts'

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { apis, buildBatch, type Codec, encodeRequest } from '../../src/protocol/index.ts'
+import { apis, buildBatch, type Codec, encodeRequest } from '../../src/foundation/protocol/index.ts'
 
 /** Bytes of the batch header; a batch begins with its base offset and its length. */
 const batchHeaderBytes = 61

@@ -1,4 +1,4 @@
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { cpuSeconds } from '../../test/support/processes/programs.ts'
 import type { Context } from '../benchmark.ts'
 import { UsageError } from '../flags.ts'

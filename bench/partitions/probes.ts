@@ -1,4 +1,4 @@
-import { apis, buildBatch, ErrorCode } from '../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import type { NodePorts } from '../../test/support/processes/cluster-processes.ts'
 import { ClusterClient, nodeIds } from '../rig/cluster-client.ts'
 import { clockMs, sleep, until } from '../rig/waiting.ts'

@@ -1,5 +1,5 @@
-import { KafkaClient } from '../../src/network/index.ts'
-import { createRealPlatform } from '../../src/platform/index.ts'
+import { KafkaClient } from '../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
 import {
   type Api,
   type ApiMessage,
@@ -7,7 +7,7 @@ import {
   ErrorCode,
   type MessageInput,
   type MessageType,
-} from '../../src/protocol/index.ts'
+} from '../../src/foundation/protocol/index.ts'
 import type { NodePorts } from '../../test/support/processes/cluster-processes.ts'
 import { until } from './waiting.ts'
 

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { maxStolenShare, meterStolenTime } from '../../src/platform/index.ts'
+import { maxStolenShare, meterStolenTime } from '../../src/foundation/platform/index.ts'
 
 /** A run is not stored if other processes used more than this share of all cores. */
 const maxShare = 0.05

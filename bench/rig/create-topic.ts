@@ -1,4 +1,4 @@
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { connect } from '../../test/support/clients/requests.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createRealThreads } from '../../src/platform/index.ts'
+import { createRealThreads } from '../../src/foundation/platform/index.ts'
 import type { Settings } from '../../test/support/processes/broker-process.ts'
 import type { ClusterOptions } from '../../test/support/processes/cluster-processes.ts'
 import { freePorts } from '../../test/support/processes/free-ports.ts'

@@ -1,4 +1,4 @@
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { allCostlyInputs } from '../../test/integration/limits/costly-inputs.ts'
 import { type CostlyInput, type CostlyNode, failuresOf } from '../../test/integration/limits/costly-node.ts'
 import { startSteadyClient } from '../../test/support/clients/steady-client.ts'

@@ -1,7 +1,7 @@
 import { constants } from 'node:os'
 import { isUnderNohup } from './process/nohup.ts'
 
-export { UsageError } from '../base/index.ts'
+export { UsageError } from '../foundation/base/index.ts'
 
 /** The program's exit codes. */
 export const exitCodes = {

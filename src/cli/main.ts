@@ -4,7 +4,7 @@ import { sizeThreadPool } from './process/thread-pool.ts'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (major < 22 || (major === 22 && minor < 22)) {
-  const { nodeTooOldMessage } = await import('../base/index.ts')
+  const { nodeTooOldMessage } = await import('../foundation/base/index.ts')
   process.stderr.write(`rookery: ${nodeTooOldMessage(process.versions.node)}\n`)
   process.exit(2)
 }

@@ -1,4 +1,4 @@
-import { splitSetting } from '../base/index.ts'
+import { splitSetting } from '../foundation/base/index.ts'
 import { UsageError } from './exit.ts'
 
 /** Values by key, of texts such as `retention.ms=1000`. Throws `UsageError`, which names `option`, for any other text. */
@@ -21,7 +21,7 @@ export const literalValuesComment = '# For librdkafka: a backslash in a value is
 export async function readProperties(path: string | undefined, texts?: readonly string[]): Promise<Properties> {
   const given = parseSettings('Property', texts)
   if (path === undefined) return given
-  const { parseProperties } = await import('../config/index.ts')
+  const { parseProperties } = await import('../foundation/config/index.ts')
   const { readSettingsFile } = await import('./local-files/settings-files.ts')
   const saved = readSettingsFile(path)
   const content = saved.startsWith(literalValuesComment) ? saved.replaceAll('\\', '\\\\') : saved

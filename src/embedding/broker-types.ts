@@ -1,5 +1,5 @@
-import type { SettingValue } from '../config/index.ts'
-import type { TopicDeclaration } from '../node/index.ts'
+import type { TopicDeclaration } from '../broker/node/index.ts'
+import type { SettingValue } from '../foundation/config/index.ts'
 import type { GroupDeclarations } from './declared-groups.ts'
 import type { Faults } from './fault-injection.ts'
 import type { TestHelpers } from './helpers/types.ts'

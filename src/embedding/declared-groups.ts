@@ -1,12 +1,12 @@
-import { isObject } from '../base/index.ts'
+import { type Admin, type AlterConfigRequest, untilOutcomeKnown } from '../control-plane/coordination/index.ts'
+import { isObject } from '../foundation/base/index.ts'
 import {
   type BrokerValues,
   ConfigError,
   type ConfigProblem,
   type SettingValue,
   validateGroupOverrides,
-} from '../config/index.ts'
-import { type Admin, type AlterConfigRequest, untilOutcomeKnown } from '../control-plane/index.ts'
+} from '../foundation/config/index.ts'
 
 /** Group settings under Kafka's keys, by group id: `{ mailers: { 'share.delivery.count.limit': 2 } }`. */
 export type GroupDeclarations = Readonly<Record<string, Readonly<Record<string, SettingValue>>>>

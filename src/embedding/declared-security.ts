@@ -1,7 +1,7 @@
-import { type Admin, untilOutcomeKnown } from '../control-plane/index.ts'
-import { credentialOf } from '../node/index.ts'
-import type { Platform } from '../platform/index.ts'
-import { scramMechanisms } from '../protocol/index.ts'
+import { credentialOf } from '../broker/node/index.ts'
+import { type Admin, untilOutcomeKnown } from '../control-plane/coordination/index.ts'
+import type { Platform } from '../foundation/platform/index.ts'
+import { scramMechanisms } from '../foundation/protocol/index.ts'
 import { optionError } from './option-checks.ts'
 import type { SecurityPlan } from './security-plan.ts'
 

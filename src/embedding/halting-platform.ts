@@ -9,7 +9,7 @@ import type {
   SocketHandlers,
   Timer,
   Timers,
-} from '../platform/index.ts'
+} from '../foundation/platform/index.ts'
 import { Turnstile } from './turnstile.ts'
 
 /** A platform that can suspend or kill the node running on it, as an operating system does a process. */

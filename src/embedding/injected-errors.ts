@@ -1,6 +1,6 @@
-import type { Reply, RequestContext, ServedApi } from '../api/index.ts'
-import { type Fields, joinAnswers, type Split, type TopicNames, topicOf } from '../api/index.ts'
-import { type Uuid, zeroUuid } from '../base/index.ts'
+import type { Reply, RequestContext, ServedApi } from '../broker/api/index.ts'
+import { type Fields, joinAnswers, type Split, type TopicNames, topicOf } from '../broker/api/index.ts'
+import { type Uuid, zeroUuid } from '../foundation/base/index.ts'
 import {
   type ApiMessage,
   decodeElement,
@@ -10,7 +10,7 @@ import {
   errorName,
   type MessageInput,
   MetadataResponse,
-} from '../protocol/index.ts'
+} from '../foundation/protocol/index.ts'
 
 /** An injected error and the part of the request it affects. `topic` limits it to one topic. */
 export interface InjectedError {

@@ -1,5 +1,5 @@
-import type { Platform } from '../platform/index.ts'
-import { createLogger, type LogFields, type Logger, LogLevels, silentLogger } from '../telemetry/index.ts'
+import type { Platform } from '../foundation/platform/index.ts'
+import { createLogger, type LogFields, type Logger, LogLevels, silentLogger } from '../foundation/telemetry/index.ts'
 import type { BrokerLogger, BrokerOptions } from './broker-types.ts'
 
 export function loggerOf(logger: BrokerOptions['logger'], { clock }: Platform): Logger {

@@ -1,5 +1,5 @@
 import { isPromise } from 'node:util/types'
-import { deferred } from '../base/index.ts'
+import { deferred } from '../foundation/base/index.ts'
 import {
   type Clock,
   type FileHandle,
@@ -8,7 +8,7 @@ import {
   type Time,
   type Timer,
   type Timers,
-} from '../platform/index.ts'
+} from '../foundation/platform/index.ts'
 
 /** A platform with real I/O, and clocks that a test advances. */
 export interface ManualPlatform {

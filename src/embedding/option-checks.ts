@@ -1,5 +1,5 @@
-import { helpFor, isObject, nodeTooOldMessage } from '../base/index.ts'
-import { ConfigError, type ConfigProblem, type ParsedConfig } from '../config/index.ts'
+import { helpFor, isObject, nodeTooOldMessage } from '../foundation/base/index.ts'
+import { ConfigError, type ConfigProblem, type ParsedConfig } from '../foundation/config/index.ts'
 import type { BrokerOptions } from './broker-types.ts'
 import type { ClusterOptions } from './cluster-types.ts'
 import { schemaRegistryProblems } from './schema-registry.ts'

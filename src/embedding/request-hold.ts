@@ -1,6 +1,6 @@
-import type { Interceptor, RequestContext, ServedApi } from '../api/index.ts'
-import { type Deferred, deferred } from '../base/index.ts'
-import type { Timers } from '../platform/index.ts'
+import type { Interceptor, RequestContext, ServedApi } from '../broker/api/index.ts'
+import { type Deferred, deferred } from '../foundation/base/index.ts'
+import type { Timers } from '../foundation/platform/index.ts'
 
 /** A jump of the clock that ends within this real time holds no request. */
 const holdAfterMs = 250

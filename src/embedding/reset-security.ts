@@ -1,5 +1,5 @@
-import type { Coordination } from '../control-plane/index.ts'
-import type { MetadataImage } from '../metadata/index.ts'
+import type { Coordination } from '../control-plane/coordination/index.ts'
+import type { MetadataImage } from '../control-plane/metadata/index.ts'
 
 type Outcome = { readonly ok: true } | { readonly ok: false; readonly message: string }
 

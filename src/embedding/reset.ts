@@ -1,4 +1,6 @@
-import { chunksOf, messageOf, RookeryError, type Uuid } from '../base/index.ts'
+import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/coordination/index.ts'
+import type { ConfigsImage, MetadataImage, TopicImage } from '../control-plane/metadata/index.ts'
+import { chunksOf, messageOf, RookeryError, type Uuid } from '../foundation/base/index.ts'
 import {
   isInternalTopic,
   isTieredTopic,
@@ -7,9 +9,7 @@ import {
   topicKeys,
   topicStateKeys,
   transactionsTopic,
-} from '../config/index.ts'
-import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/index.ts'
-import type { ConfigsImage, MetadataImage, TopicImage } from '../metadata/index.ts'
+} from '../foundation/config/index.ts'
 import type { Faults } from './fault-injection.ts'
 import { knownOptions } from './helpers/arguments.ts'
 import type { ConsumerFetches } from './helpers/consumer-fetches.ts'

@@ -1,6 +1,6 @@
-import { Cluster } from '../client/index.ts'
+import { Cluster } from '../client/engine/index.ts'
+import { createRealPlatform, openObjectStore } from '../foundation/platform/index.ts'
 import { restore } from '../operations/backup/index.ts'
-import { createRealPlatform, openObjectStore } from '../platform/index.ts'
 import type { Broker, BrokerOptions } from './broker-types.ts'
 import { loggerOf } from './logger.ts'
 

@@ -1,10 +1,10 @@
+import type { NodeOptions } from '../broker/node/index.ts'
 import {
   type ConfigProblem,
   type ParsedConfig,
   schemaRegistryListenerBeside,
   schemaRegistryListenersKey,
-} from '../config/index.ts'
-import type { NodeOptions } from '../node/index.ts'
+} from '../foundation/config/index.ts'
 
 /** `true` picks a free port. */
 export type SchemaRegistryOption = true | { readonly port: number }
@@ -16,7 +16,7 @@ export interface WithSchemaRegistry {
 
 /** Loads the registry's code only for a node that has one. */
 export const openSchemaRegistry: NonNullable<NodeOptions['openSchemaRegistry']> = async (host) =>
-  await (await import('../registry/index.ts')).openSchemaRegistry(host)
+  await (await import('../broker/schema-registry/index.ts')).openSchemaRegistry(host)
 
 /** Parses a node's settings, with a registry on `port` if that is given. `parse` adds its argument to the overrides. */
 export function withSchemaRegistry(

@@ -1,6 +1,6 @@
 /** The option `security` of `startBroker` and `startCluster`, and its validation. */
-import { helpFor, isObject } from '../base/index.ts'
-import { aclOperations } from '../protocol/index.ts'
+import { helpFor, isObject } from '../foundation/base/index.ts'
+import { aclOperations } from '../foundation/protocol/index.ts'
 
 export interface SecurityOptions {
   /** 'self-signed' makes a certificate for localhost. Clients trust it through `certificateAuthority`. */

@@ -1,15 +1,21 @@
 /** Translates the option `security` into Kafka's settings, users and ACLs. */
 import { resolve } from 'node:path'
-import { decodeTextFile } from '../base/index.ts'
+import { decodeTextFile } from '../foundation/base/index.ts'
 import {
   ConfigError,
   passwordSettings,
   type SettingValue,
   schemaRegistryListenerName,
   schemasTopic,
-} from '../config/index.ts'
-import { createRealPlatform, maxStoreBytes, selfSignedCertificate } from '../platform/index.ts'
-import { type AclBinding, aclPatternOf, aclPrincipalOf, clusterResourceName, encodeAcl } from '../protocol/index.ts'
+} from '../foundation/config/index.ts'
+import { createRealPlatform, maxStoreBytes, selfSignedCertificate } from '../foundation/platform/index.ts'
+import {
+  type AclBinding,
+  aclPatternOf,
+  aclPrincipalOf,
+  clusterResourceName,
+  encodeAcl,
+} from '../foundation/protocol/index.ts'
 import {
   type AllowRule,
   ruleResources,

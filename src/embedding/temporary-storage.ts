@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import type { Files } from '../platform/index.ts'
+import type { Files } from '../foundation/platform/index.ts'
 
 export interface TemporaryStorage {
   /** An empty directory. */

@@ -1,6 +1,6 @@
-import type { InlineParts, NodeOptions } from '../node/index.ts'
-import type { Platform } from '../platform/index.ts'
-import type { ReplicaManager } from '../replication/index.ts'
+import type { InlineParts, NodeOptions } from '../broker/node/index.ts'
+import type { ReplicaManager } from '../broker/replication/index.ts'
+import type { Platform } from '../foundation/platform/index.ts'
 
 /** Gives one run of a node its data threads. `managers` fills during the start, by thread, and lacks the first. */
 export type ThreadHook = (

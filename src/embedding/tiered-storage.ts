@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
-import type { ConfigProblem, SettingValue } from '../config/index.ts'
-import type { NodeOptions } from '../node/index.ts'
-import { createMemoryFiles, createRealPlatform } from '../platform/index.ts'
+import type { NodeOptions } from '../broker/node/index.ts'
+import type { ConfigProblem, SettingValue } from '../foundation/config/index.ts'
+import { createMemoryFiles, createRealPlatform } from '../foundation/platform/index.ts'
 import type { BrokerOptions } from './broker-types.ts'
 
 type Settings = Readonly<Record<string, SettingValue>>

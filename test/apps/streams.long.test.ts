@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import { Prng } from '../simulation/platform/prng.ts'
 import { until } from '../support/condition.ts'
 import { ClusterProcesses } from '../support/processes/cluster-processes.ts'

@@ -1,5 +1,5 @@
 import { threadId } from 'node:worker_threads'
-import type { OffloadTask } from '../../src/platform/index.ts'
+import type { OffloadTask } from '../../src/foundation/platform/index.ts'
 
 export const sumTask: OffloadTask<{ readonly bytes: Uint8Array }, { readonly sum: number; readonly same: Uint8Array }> =
   {

@@ -10,7 +10,7 @@ import {
   OffloadError,
   type Platform,
   type Socket,
-} from '../../src/platform/index.ts'
+} from '../../src/foundation/platform/index.ts'
 import { createSimulation } from '../simulation/platform/index.ts'
 import { failingTask, sumTask, unclonableTask } from './offload-tasks.ts'
 

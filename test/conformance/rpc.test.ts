@@ -1,7 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { createRealPlatform } from '../../src/platform/index.ts'
 import {
   loadGrpcNetwork,
   type RpcChannel,
@@ -9,7 +8,8 @@ import {
   type RpcListener,
   type RpcNetwork,
   type RpcService,
-} from '../../src/rpc/index.ts'
+} from '../../src/control-plane/rpc/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
 import { createSimulation } from '../simulation/platform/index.ts'
 import { createSocketRpc } from '../support/fakes/socket-rpc.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'

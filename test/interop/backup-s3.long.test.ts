@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { createRealPlatform, openObjectStore } from '../../src/foundation/platform/index.ts'
 import { startBroker } from '../../src/index.ts'
-import { createRealPlatform, openObjectStore } from '../../src/platform/index.ts'
 import { rookeryInProcess } from '../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'

@@ -1,6 +1,6 @@
 import { Kafka, logLevel } from 'kafkajs'
 import { describe, expect, test } from 'vitest'
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { ClusterProcesses } from '../support/processes/cluster-processes.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'

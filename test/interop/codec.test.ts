@@ -13,10 +13,10 @@ import {
   OffsetCommitValue,
   Reader,
   Writer,
-} from '../../src/protocol/index.ts'
+} from '../../src/foundation/protocol/index.ts'
 import { describeWithPeer, kafkaJars } from '../support/processes/peers.ts'
 import { scaled } from '../support/scale.ts'
-import { arbitraryValue } from '../unit/protocol/arbitrary-message.ts'
+import { arbitraryValue } from '../unit/foundation/protocol/arbitrary-message.ts'
 import {
   type Definition,
   declaredShape,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import type { KafkaClient } from '../../src/network/index.ts'
-import { apis } from '../../src/protocol/index.ts'
+import type { KafkaClient } from '../../src/foundation/network/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { connect } from '../support/clients/kafka-connection.ts'
 import { produceBatch } from '../support/clients/producing.ts'
 import { until } from '../support/condition.ts'

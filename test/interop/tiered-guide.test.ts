@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseProperties } from '../../src/config/index.ts'
+import { parseProperties } from '../../src/foundation/config/index.ts'
 import { rookeryInProcess } from '../support/in-process/rookery-in-process.ts'
 import { readmeExample } from '../support/manual/readme.ts'
 import { BrokerProcess } from '../support/processes/broker-process.ts'

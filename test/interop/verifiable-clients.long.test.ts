@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { apis } from '../../src/protocol/index.ts'
+import { apis } from '../../src/foundation/protocol/index.ts'
 import { connect } from '../support/clients/kafka-connection.ts'
 import { type LoggedBroker, startLoggedBroker } from '../support/in-process/logged-broker.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'

@@ -1,10 +1,15 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { handshakeFrame, JuteWriter, maxRequestBytes, OpCode } from '../../src/control-plane/zookeeper/client/jute.ts'
-import { ServerConnection } from '../../src/control-plane/zookeeper/client/server-connection.ts'
-import type { SessionState, Watcher } from '../../src/control-plane/zookeeper/client/session.ts'
-import { openZooKeeperSession } from '../../src/control-plane/zookeeper/client/zookeeper-client.ts'
-import { createRealPlatform, type Network, NetworkError, type Socket } from '../../src/platform/index.ts'
-import { silentLogger } from '../../src/telemetry/index.ts'
+import {
+  handshakeFrame,
+  JuteWriter,
+  maxRequestBytes,
+  OpCode,
+} from '../../src/control-plane/coordination/zookeeper/client/jute.ts'
+import { ServerConnection } from '../../src/control-plane/coordination/zookeeper/client/server-connection.ts'
+import type { SessionState, Watcher } from '../../src/control-plane/coordination/zookeeper/client/session.ts'
+import { openZooKeeperSession } from '../../src/control-plane/coordination/zookeeper/client/zookeeper-client.ts'
+import { createRealPlatform, type Network, NetworkError, type Socket } from '../../src/foundation/platform/index.ts'
+import { silentLogger } from '../../src/foundation/telemetry/index.ts'
 import { until } from '../support/condition.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { type MemoryEnsemble, startMemoryEnsemble } from '../support/zookeeper/memory-ensemble.ts'

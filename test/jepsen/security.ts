@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ClientSecurity, KafkaClient } from '../../src/network/index.ts'
-import type { TlsIdentity } from '../../src/platform/index.ts'
-import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import type { ClientSecurity, KafkaClient } from '../../src/foundation/network/index.ts'
+import type { TlsIdentity } from '../../src/foundation/platform/index.ts'
+import { apis, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import { type Authority, createAuthority, tlsOf } from '../support/security/certificates.ts'
 
 const mechanism = 'SCRAM-SHA-256'

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
-import { createRealPlatform } from '../../src/platform/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
 import { Coverage, testFiles } from './coverage.ts'
 import { describeMutant, mutantsOf, sampleOf } from './mutants.ts'
 import { readSafetyCore } from './safety-core.ts'

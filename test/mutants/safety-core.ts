@@ -3,7 +3,14 @@ import { globSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { type ESTree, parseSync } from 'rolldown/utils'
 
-export const folders = ['raft', 'log/journal', 'log/removal', 'replication/leader', 'transaction', 'security']
+export const folders = [
+  'control-plane/raft',
+  'storage/log/journal',
+  'storage/log/removal',
+  'broker/replication/leader',
+  'broker/coordinators/transaction',
+  'control-plane/security',
+]
 
 export interface Source {
   readonly path: string

@@ -1,4 +1,4 @@
-import { errorName } from '../../src/protocol/index.ts'
+import { errorName } from '../../src/foundation/protocol/index.ts'
 import type { Exchange } from './recorder.ts'
 
 /** The error codes that both brokers gave in the same place of the same answer, by API; NONE too. */

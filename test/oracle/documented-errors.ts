@@ -1,4 +1,4 @@
-import type { errors } from '../../src/protocol/index.ts'
+import type { errors } from '../../src/foundation/protocol/index.ts'
 
 export type ErrorName = keyof typeof errors
 

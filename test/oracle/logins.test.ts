@@ -1,7 +1,7 @@
 /** The same login conversations with Rookery and with Apache Kafka. Each returns what the broker answered. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type Api, apis, proveScramPassword, scramMechanisms } from '../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../src/index.ts'
-import { type Api, apis, proveScramPassword, scramMechanisms } from '../../src/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { startKafkaBroker } from '../support/processes/kafka-broker.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { apis, buildBatch } from '../../src/protocol/index.ts'
+import { apis, buildBatch } from '../../src/foundation/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { startKafkaBroker } from '../support/processes/kafka-broker.ts'

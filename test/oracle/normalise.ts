@@ -1,4 +1,4 @@
-import { zeroUuid } from '../../src/base/index.ts'
+import { zeroUuid } from '../../src/foundation/base/index.ts'
 import {
   BatchView,
   batchPrefixBytes,
@@ -9,7 +9,7 @@ import {
   openRecordBytes,
   readRecords,
   resourceTypes,
-} from '../../src/protocol/index.ts'
+} from '../../src/foundation/protocol/index.ts'
 import type { Exchange } from './recorder.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { servedApis } from '../../src/api/registry.ts'
-import type { Uuid } from '../../src/base/index.ts'
+import { servedApis } from '../../src/broker/api/registry.ts'
+import type { Uuid } from '../../src/foundation/base/index.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { acceptedDifferences } from './accepted-differences.ts'
 import { AnsweredErrors } from './answered-errors.ts'

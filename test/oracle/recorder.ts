@@ -1,8 +1,14 @@
 import { connect as connectSocket } from 'node:net'
-import type { Uuid } from '../../src/base/index.ts'
-import { KafkaClient, KafkaClientError } from '../../src/network/index.ts'
-import { createRealPlatform } from '../../src/platform/index.ts'
-import { type Api, type ApiMessage, apis, type MessageInput, type MessageType } from '../../src/protocol/index.ts'
+import type { Uuid } from '../../src/foundation/base/index.ts'
+import { KafkaClient, KafkaClientError } from '../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
+import {
+  type Api,
+  type ApiMessage,
+  apis,
+  type MessageInput,
+  type MessageType,
+} from '../../src/foundation/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { fitToVersion } from './versions.ts'
 

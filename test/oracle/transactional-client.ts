@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { batchOf } from './batches.ts'
 import type { Recorder } from './recorder.ts'

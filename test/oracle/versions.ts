@@ -1,7 +1,7 @@
-import { servedApis } from '../../src/api/registry.ts'
-import type { Fields } from '../../src/protocol/encoding/schema.ts'
-import { inRange } from '../../src/protocol/encoding/versions.ts'
-import type { Api, ApiMessage } from '../../src/protocol/index.ts'
+import { servedApis } from '../../src/broker/api/registry.ts'
+import type { Fields } from '../../src/foundation/protocol/encoding/schema.ts'
+import { inRange } from '../../src/foundation/protocol/encoding/versions.ts'
+import type { Api, ApiMessage } from '../../src/foundation/protocol/index.ts'
 
 /** Every version of an API that Rookery serves, lowest first; `from` leaves the lower ones out. */
 export function versionsOf(api: Pick<Api, 'key'>, from = 0, to = 99): number[] {

@@ -3,7 +3,7 @@
  * that no test uses a developer's own by accident. Its nodes need the images `rookery` and `rookery:73794730`.
  * `helm` and `kubectl` come from the PATH.
  */
-import { releaseCommits } from '../support/processes/released.ts'
+
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
@@ -11,6 +11,7 @@ import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { until } from '../support/condition.ts'
 import { inlineCommand, readmeExample } from '../support/manual/readme.ts'
 import { runProgram, startProgram } from '../support/processes/programs.ts'
+import { releaseCommits } from '../support/processes/released.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { checkout } from './docker-files.ts'
 

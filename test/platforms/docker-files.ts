@@ -2,7 +2,7 @@ import { equal, notEqual, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { type ParsedConfig, parseConfig } from '../../src/config/index.ts'
+import { type ParsedConfig, parseConfig } from '../../src/foundation/config/index.ts'
 import { runProgram } from '../support/processes/programs.ts'
 
 export const checkout = join(import.meta.dirname, '../..')

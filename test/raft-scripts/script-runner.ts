@@ -1,4 +1,3 @@
-import type { Uuid } from '../../src/base/index.ts'
 import {
   decodeMembership,
   defaultRaftConfig,
@@ -17,7 +16,8 @@ import {
   type SnapshotChunk,
   type Term,
   type Voter,
-} from '../../src/raft/index.ts'
+} from '../../src/control-plane/raft/index.ts'
+import type { Uuid } from '../../src/foundation/base/index.ts'
 
 /** One command of a script with what it is to print. */
 export interface Step {

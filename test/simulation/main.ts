@@ -1,6 +1,6 @@
 /** `npm run simulate`: runs a simulation from seeds until one breaks a promise, or all are done. */
 import { parseArgs } from 'node:util'
-import { createLogger } from '../../src/telemetry/index.ts'
+import { createLogger } from '../../src/foundation/telemetry/index.ts'
 import {
   commandOf,
   type Flag,

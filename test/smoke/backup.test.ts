@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { createRealPlatform, openObjectStore } from '../../src/foundation/platform/index.ts'
 import { startBroker } from '../../src/index.ts'
 import { Backup } from '../../src/operations/backup/index.ts'
-import { createRealPlatform, openObjectStore } from '../../src/platform/index.ts'
 import { startWorker, workOff } from '../support/groups/jobs.ts'
 import { clientOf } from '../support/storage/mirrors.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'

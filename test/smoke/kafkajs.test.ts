@@ -1,6 +1,6 @@
 import kafkajs, { type Admin, type Consumer, type EachMessagePayload, type IHeaders, type ITopicConfig } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { compress, decompress } from '../../src/protocol/compression/compression.ts'
+import { compress, decompress } from '../../src/foundation/protocol/compression/compression.ts'
 import { connect, readPartition } from '../support/clients/kafka-connection.ts'
 import { until } from '../support/condition.ts'
 import { type LoggedBroker, startLoggedBroker } from '../support/in-process/logged-broker.ts'

@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../src/network/index.ts'
-import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import type { KafkaClient } from '../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../src/foundation/protocol/index.ts'
 import { recordsIn } from '../jepsen/clients/fetching.ts'
 import { pause, Session, type World } from '../jepsen/clients/session.ts'
 import { initProducerId, ProduceError, produceBatch } from '../support/clients/producing.ts'

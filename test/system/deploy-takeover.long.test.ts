@@ -1,7 +1,7 @@
-import { releaseCommits } from '../support/processes/released.ts'
 import { afterAll, beforeAll, test } from 'vitest'
 import { root } from '../support/manual/readme.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
+import { releaseCommits } from '../support/processes/released.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { buildArchive, runScenarios } from './deploy/run.ts'
 

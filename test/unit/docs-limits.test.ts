@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { maxTextBytesOf } from '../../src/api/limits/request-limits.ts'
-import { memoryLimitsFor } from '../../src/platform/memory-limits.ts'
+import { maxTextBytesOf } from '../../src/broker/api/limits/request-limits.ts'
+import { memoryLimitsFor } from '../../src/foundation/platform/memory-limits.ts'
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 const rows = [...read('docs/reference/limits.md').matchAll(/^\| (.*?) \| (.*?) \|/gm)].slice(2)
@@ -11,33 +11,33 @@ const mib = 1024 * 1024
 
 /** By the beginning of a row: the file under src/, and the constant. */
 const constants: Readonly<Record<string, string>> = {
-  'Elements in all lists': 'protocol/encoding/reader.ts maxElements',
-  'Elements other than numbers': 'protocol/encoding/reader.ts freeObjects',
-  'One string': 'protocol/encoding/reader.ts maxStringBytes',
-  'A response,': 'api/limits/request-limits.ts minResponseLimitBytes',
-  'Offsets in one commit': 'api/groups/offset-commits.ts maxCommitted',
-  'Topics, partitions': 'controller/decision.ts maxRecordsPerRequest',
-  'Names and values': 'controller/entry-size.ts maxTextBytesPerRequest',
-  'A pattern of': 'group/client-pattern.ts maxPatternSize',
-  'Ranges outside ASCII': 'group/client-pattern.ts maxFoldedRanges',
-  'The size of that pattern': 'api/handlers/list-transactions.ts maxMatchSteps',
-  'Compiled patterns': 'group/consumer/topic-patterns.ts maxPatternCacheBytes',
-  'Unknown partitions': 'share/share-consumers.ts maxUnknownPartitions',
-  'Acknowledgement types': 'share/share-consumers.ts maxAcknowledgeTypes',
-  'A decompressed batch, if': 'protocol/compression/unpack-limits.ts maxUnpackedBytes',
-  'A decompressed batch in the commands': 'protocol/compression/unpack-limits.ts maxConsumedBatchBytes',
-  'A decompressed batch in the console': 'http/console/api/gentle-reader.ts maxUnpackedBytes',
-  'Headers of a record that the console': 'http/console/api/preview.ts maxShownHeaders',
-  'Headers of a record that a command': 'client/record-json.ts maxPrintedHeaders',
-  'The body of a request to the console': 'http/console/console-routes.ts maxBodyBytes',
-  'The body of a request to the registry': 'registry/server.ts maxBodyBytes',
-  'JSON values': 'base/json-limits.ts maxJsonValues',
-  'Calls that the console': 'http/console/console-routes.ts maxRunningCalls',
-  'Unanswered requests of one connection to the HTTP': 'http/http-listener.ts maxUnansweredRequests',
-  'Unanswered requests of one connection to the registry': 'registry/server.ts maxUnsentPerConnection',
-  'The bodies of all': 'registry/server.ts maxHeldBytes',
-  'Responses of the registry': 'registry/server.ts maxUnsentBytes',
-  "Connections to the controller's": 'rpc/connections.ts maxPendingConnections',
+  'Elements in all lists': 'foundation/protocol/encoding/reader.ts maxElements',
+  'Elements other than numbers': 'foundation/protocol/encoding/reader.ts freeObjects',
+  'One string': 'foundation/protocol/encoding/reader.ts maxStringBytes',
+  'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
+  'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
+  'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',
+  'Names and values': 'control-plane/controller/entry-size.ts maxTextBytesPerRequest',
+  'A pattern of': 'broker/coordinators/group/client-pattern.ts maxPatternSize',
+  'Ranges outside ASCII': 'broker/coordinators/group/client-pattern.ts maxFoldedRanges',
+  'The size of that pattern': 'broker/api/handlers/list-transactions.ts maxMatchSteps',
+  'Compiled patterns': 'broker/coordinators/group/consumer/topic-patterns.ts maxPatternCacheBytes',
+  'Unknown partitions': 'broker/coordinators/share/share-consumers.ts maxUnknownPartitions',
+  'Acknowledgement types': 'broker/coordinators/share/share-consumers.ts maxAcknowledgeTypes',
+  'A decompressed batch, if': 'foundation/protocol/compression/unpack-limits.ts maxUnpackedBytes',
+  'A decompressed batch in the commands': 'foundation/protocol/compression/unpack-limits.ts maxConsumedBatchBytes',
+  'A decompressed batch in the console': 'broker/http/console/api/gentle-reader.ts maxUnpackedBytes',
+  'Headers of a record that the console': 'broker/http/console/api/preview.ts maxShownHeaders',
+  'Headers of a record that a command': 'client/engine/record-json.ts maxPrintedHeaders',
+  'The body of a request to the console': 'broker/http/console/console-routes.ts maxBodyBytes',
+  'The body of a request to the registry': 'broker/schema-registry/server.ts maxBodyBytes',
+  'JSON values': 'foundation/base/json-limits.ts maxJsonValues',
+  'Calls that the console': 'broker/http/console/console-routes.ts maxRunningCalls',
+  'Unanswered requests of one connection to the HTTP': 'broker/http/http-listener.ts maxUnansweredRequests',
+  'Unanswered requests of one connection to the registry': 'broker/schema-registry/server.ts maxUnsentPerConnection',
+  'The bodies of all': 'broker/schema-registry/server.ts maxHeldBytes',
+  'Responses of the registry': 'broker/schema-registry/server.ts maxUnsentBytes',
+  "Connections to the controller's": 'control-plane/rpc/connections.ts maxPendingConnections',
 }
 
 /** Reads the source, because most of these constants are private to their files. */

@@ -3,10 +3,15 @@ import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { generatedFiles, withGeneratedParts } from '../../scripts/generate-docs.ts'
 import { guidePages, manualPages, readmeExamples, root } from '../support/manual/readme.ts'
+import { layeredFolders } from '../support/tidy/tidy-rules.ts'
 import { testFilesOf, tiers } from '../tiers.ts'
 
 const documents = manualPages()
 const forContributors = ['CONTRIBUTING.md', 'bench/README.md'].map((name) => ({ name, text: page(name) }))
+
+const parts = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((each) =>
+  each.isDirectory() ? each.name : [],
+)
 
 /** Pages that only lead on, because released files name their addresses. */
 const stubs = ['docs/operating.md', 'docs/reference/client.md']
@@ -120,10 +125,20 @@ test("CONTRIBUTING.md's examples are tests that run", () => {
   expect(page('CONTRIBUTING.md')).toContain(page('test/smoke/leader-failover.test.ts'))
 })
 
-test('the overview names every folder of src', () => {
-  const spans = new Set(codeSpans(page('docs/internals/overview.md')))
-  const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).filter((entry) => entry.isDirectory())
-  expect(folders.map(({ name }) => `${name}/`).filter((folder) => !spans.has(folder))).toEqual([])
+test("the overview names every part of src, and a part's page names each of its folders", () => {
+  const lacking = (name: string, folders: readonly string[]) =>
+    folders.filter((folder) => ![...codeSpans(page(name))].includes(`${folder}/`))
+  expect(lacking('docs/internals/overview.md', parts)).toEqual([])
+  for (const part of parts) {
+    const inside = layeredFolders.flatMap((folder) =>
+      folder.startsWith(`${part}/`) ? folder.slice(part.length + 1) : [],
+    )
+    expect(lacking(`src/${part}/README.md`, inside), part).toEqual([])
+  }
+})
+
+test.each(parts)('src/%s/README.md has no dead link', (part) => {
+  expectLiveLinks(`src/${part}/README.md`, page(`src/${part}/README.md`))
 })
 
 test('each invariant names the test behind it', () => {

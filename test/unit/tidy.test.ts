@@ -99,32 +99,36 @@ describe('the rules', () => {
   })
 
   test('catch an import that points up or sideways, in each of its forms', () => {
-    expectCaught(layering, 'src/log/partition-log.ts', [
-      "import { a } from '../node/index.ts'",
-      "import type { A } from '../raft/index.ts'",
-      "import { a,\n  b } from '../api/index.ts'",
-      "import '../api/index.ts'",
-      "export { a } from '../controller/index.ts'",
-      "const a = await import('../api/index.ts')",
-      "type A = typeof import('../api/index.ts')",
-      "const a = require('../api/index.ts')",
-      "import { a } from '../../test/support/a.ts'",
+    expectCaught(layering, 'src/storage/log/partition-log.ts', [
+      "import { a } from '../../broker/node/index.ts'",
+      "import type { A } from '../../control-plane/raft/index.ts'",
+      "import { a,\n  b } from '../../broker/api/index.ts'",
+      "import '../../broker/api/index.ts'",
+      "export { a } from '../../control-plane/controller/index.ts'",
+      "const a = await import('../../broker/api/index.ts')",
+      "type A = typeof import('../../broker/api/index.ts')",
+      "const a = require('../../broker/api/index.ts')",
+      "import { a } from '../../../test/support/a.ts'",
     ])
+    expectCaught(layering, 'src/storage/log/a.ts', ["import { a } from '../tiered/index.ts'"])
+    expectCaught(layering, 'src/client/engine/a.ts', ["import { a } from '../../control-plane/metadata/index.ts'"])
+    expectCaught(layering, 'src/broker/coordinators/group/a.ts', ["import { a } from '../share/index.ts'"])
     expectCaught(layering, 'src/unheard-of/index.ts', ['export const a = 1'])
-    expectAllowed(layering, 'src/log/partition-log.ts', [
-      "import { a } from '../platform/index.ts'",
+    expectCaught(layering, 'src/broker/unheard-of/index.ts', ['export const a = 1'])
+    expectAllowed(layering, 'src/storage/log/partition-log.ts', [
+      "import { a } from '../../foundation/platform/index.ts'",
       "import { a } from './segment.ts'",
-      "// import { a } from '../node/index.ts'",
-      "/* import { a } from '../node/index.ts' */",
-      "const text = '/*'; import { a } from '../base/index.ts'; const more = '*/'",
+      "// import { a } from '../../broker/node/index.ts'",
+      "/* import { a } from '../../broker/node/index.ts' */",
+      "const text = '/*'; import { a } from '../../foundation/base/index.ts'; const more = '*/'",
     ])
   })
 
   test('catch an import past a face', () => {
-    expectCaught(faces, 'src/log/partition-log.ts', ["import { a } from '../base/ids.ts'"])
-    expectAllowed(faces, 'src/log/partition-log.ts', [
-      "import { a } from '../base/index.ts'",
-      "import { a } from '../platform/simulated/index.ts'",
+    expectCaught(faces, 'src/storage/log/partition-log.ts', ["import { a } from '../../foundation/base/ids.ts'"])
+    expectAllowed(faces, 'src/storage/log/partition-log.ts', [
+      "import { a } from '../../foundation/base/index.ts'",
+      "import { a } from '../../foundation/platform/simulated/index.ts'",
       "import { a } from './segment.ts'",
     ])
   })
@@ -139,23 +143,23 @@ describe('the rules', () => {
 
   test('catch a face without a header, or with nameless exports', () => {
     const header = '/**\n * log: segments.\n */\n'
-    expectCaught(faceHeaders, 'src/log/index.ts', [
+    expectCaught(faceHeaders, 'src/storage/log/index.ts', [
       'export const a = 1',
       '/** log */',
       `${header}export * from './a.ts'`,
     ])
-    expectAllowed(faceHeaders, 'src/log/index.ts', [`${header}export { a } from './a.ts'`])
+    expectAllowed(faceHeaders, 'src/storage/log/index.ts', [`${header}export { a } from './a.ts'`])
     expectCaught(faceHeaders, 'src/index.ts', ['export const a = 1'])
   })
 
   test('catch files that import each other', () => {
     const two = (kind: string) => ({
-      'src/log/a.ts': `import { b } from './b.ts'`,
-      'src/log/b.ts': `import ${kind}{ c } from './c.ts'`,
-      'src/log/c.ts': `import { a } from './a.ts'`,
+      'src/storage/log/a.ts': `import { b } from './b.ts'`,
+      'src/storage/log/b.ts': `import ${kind}{ c } from './c.ts'`,
+      'src/storage/log/c.ts': `import { a } from './a.ts'`,
     })
     expect(violationsIn(cycles, two(''))).toEqual([
-      'src/log/a.ts: imports itself: src/log/a.ts -> src/log/b.ts -> src/log/c.ts -> src/log/a.ts',
+      'src/storage/log/a.ts: imports itself: src/storage/log/a.ts -> src/storage/log/b.ts -> src/storage/log/c.ts -> src/storage/log/a.ts',
     ])
     expect(violationsIn(cycles, two('type '))).toHaveLength(1)
   })
@@ -173,9 +177,9 @@ describe('the rules', () => {
   })
 
   test('catch a file of more than 700 lines', () => {
-    expectCaught(longFiles, 'src/log/a.ts', ['a\n'.repeat(701)])
-    expectAllowed(longFiles, 'src/log/a.ts', ['a\n'.repeat(700)])
-    expectAllowed(longFiles, 'src/raft/core/a.ts', ['a\n'.repeat(701)])
+    expectCaught(longFiles, 'src/storage/log/a.ts', ['a\n'.repeat(701)])
+    expectAllowed(longFiles, 'src/storage/log/a.ts', ['a\n'.repeat(700)])
+    expectAllowed(longFiles, 'src/control-plane/raft/core/a.ts', ['a\n'.repeat(701)])
   })
 
   test('catch effects, but not where they belong', () => {
@@ -207,10 +211,10 @@ describe('the rules', () => {
       "import { gzip } from 'node:zlib'",
       "import zlib from 'node:zlib'\nzlib.createGzip()",
     ]
-    expectCaught(effects, 'src/log/partition-log.ts', planted)
-    for (const path of ['src/platform/real/a.ts', 'src/cli/main.ts', 'src/rpc/a.ts'])
+    expectCaught(effects, 'src/storage/log/partition-log.ts', planted)
+    for (const path of ['src/foundation/platform/real/a.ts', 'src/cli/main.ts', 'src/control-plane/rpc/a.ts'])
       expectAllowed(effects, path, planted)
-    expectAllowed(effects, 'src/log/partition-log.ts', [
+    expectAllowed(effects, 'src/storage/log/partition-log.ts', [
       '// setTimeout is not for us, nor is Date.now',
       '/** Not Math.random. */',
       'const shown = new Date(timestampMs)',
@@ -222,7 +226,7 @@ describe('the rules', () => {
   })
 
   test('catch code that removes, renames or truncates files without the file ownership check', () => {
-    expectCaught(removals, 'src/log/log-manager.ts', [
+    expectCaught(removals, 'src/storage/log/log-manager.ts', [
       'await files.remove(path)',
       'await this.#files.removeTree(path)',
       'platform.files\n  .rename(from, to)',
@@ -232,8 +236,8 @@ describe('the rules', () => {
       "import { rm } from 'node:fs/promises'\nawait rm(path)",
       "import fs from 'node:fs'\nfs.writeFileSync(path, text)",
     ])
-    expectAllowed(removals, 'src/log/own-files.ts', ['await files.remove(path)'])
-    expectAllowed(removals, 'src/log/log-manager.ts', [
+    expectAllowed(removals, 'src/storage/log/own-files.ts', ['await files.remove(path)'])
+    expectAllowed(removals, 'src/storage/log/log-manager.ts', [
       'await removeOwnFile(environment, path)',
       'group.remove(member)',
     ])
@@ -243,23 +247,25 @@ describe('the rules', () => {
     const changes = ['directory.marks.clearDoubt(name)', 'await notes.set(name, undefined)', 'replica.damage = error']
     const removes = ['await this.#store.removeFirst(1, 0)', 'store.truncateTo(cut, end)', 'cutPartition(a, b)']
     const others = ['await segment.remove()', 'await removeOwnDirectory(environment, path)']
-    expectCaught(owners, 'src/log/log-manager.ts', [...changes, ...removes, ...others])
-    expectCaught(owners, 'src/log/directory/placement.ts', removes)
-    expectCaught(owners, 'src/tiered/catalog.ts', ['await store.delete(key)'])
-    expectAllowed(owners, 'src/log/directory/placement.ts', changes)
-    expectAllowed(owners, 'src/log/removal/log-remover.ts', removes)
-    expectAllowed(owners, 'src/log/log-manager.ts', ['marks.get(name)', 'replica.damage === error'])
+    expectCaught(owners, 'src/storage/log/log-manager.ts', [...changes, ...removes, ...others])
+    expectCaught(owners, 'src/storage/log/directory/placement.ts', removes)
+    expectCaught(owners, 'src/storage/tiered/catalog.ts', ['await store.delete(key)'])
+    expectAllowed(owners, 'src/storage/log/directory/placement.ts', changes)
+    expectAllowed(owners, 'src/storage/log/removal/log-remover.ts', removes)
+    expectAllowed(owners, 'src/storage/log/log-manager.ts', ['marks.get(name)', 'replica.damage === error'])
   })
 
   test('catch gRPC and Level outside their places', () => {
-    expectCaught(confinedPackages, 'src/raft/driver.ts', [
+    expectCaught(confinedPackages, 'src/control-plane/raft/driver.ts', [
       "import { Level } from 'level'",
       "import { ClassicLevel } from 'classic-level'",
       "import { Server } from '@grpc/grpc-js'",
       "const grpc = await import('@grpc/grpc-js')",
     ])
-    expectAllowed(confinedPackages, 'src/platform/real/disk/level-binding.ts', ["import { Level } from 'level'"])
-    expectAllowed(confinedPackages, 'src/rpc/server.ts', ["import { Server } from '@grpc/grpc-js'"])
+    expectAllowed(confinedPackages, 'src/foundation/platform/real/disk/level-binding.ts', [
+      "import { Level } from 'level'",
+    ])
+    expectAllowed(confinedPackages, 'src/control-plane/rpc/server.ts', ["import { Server } from '@grpc/grpc-js'"])
   })
 
   test('catch a file that nothing imports', () => {
@@ -293,7 +299,7 @@ describe('the rules', () => {
   })
 
   test('catch what is left from debugging', () => {
-    expectCaught(leftovers, 'src/log/a.ts', ["console.log('here')", 'debugger', '// TODO later', '/* FIXME */'])
+    expectCaught(leftovers, 'src/storage/log/a.ts', ["console.log('here')", 'debugger', '// TODO later', '/* FIXME */'])
     expectCaught(leftovers, 'test/unit/a.test.ts', ["test.only('a', () => {})", "describe.only('a', () => {})"])
     expectAllowed(leftovers, 'src/cli/main.ts', ["console.log('table')"])
     expectAllowed(leftovers, 'test/unit/a.test.ts', ["console.log('skipped')", "test('.only', () => {})"])

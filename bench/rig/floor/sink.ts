@@ -1,7 +1,14 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { createServer, Socket, type SocketConstructorOpts } from 'node:net'
 import { join } from 'node:path'
-import { apis, crc32c, decodeMessage, encodeResponse, Reader, readRequestHeader } from '../../../src/protocol/index.ts'
+import {
+  apis,
+  crc32c,
+  decodeMessage,
+  encodeResponse,
+  Reader,
+  readRequestHeader,
+} from '../../../src/foundation/protocol/index.ts'
 import { FloorStore, type PartitionFile } from './store.ts'
 
 /**

@@ -1,9 +1,9 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { forEachBounded } from '../../../src/base/index.ts'
-import { padded } from '../../../src/log/journal/format.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { forEachBounded } from '../../../src/foundation/base/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { padded } from '../../../src/storage/log/journal/format.ts'
 
 const mebibyte = 2 ** 20
 const ringBytes = 64 * mebibyte

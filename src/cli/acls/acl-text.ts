@@ -1,6 +1,6 @@
 /** Resources and operations of ACLs on a command line. */
-import { dashed } from '../../base/index.ts'
-import { type Acl, aclCodes, aclOperations, clusterResourceName } from '../../protocol/index.ts'
+import { dashed } from '../../foundation/base/index.ts'
+import { type Acl, aclCodes, aclOperations, clusterResourceName } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 
 export interface ResourceOptions {

@@ -1,9 +1,10 @@
 /** Write on a schedule topic also writes to its target. The commands for ACLs and users say so where it matters. */
-import { messageOf, nameText, RookeryError } from '../../base/index.ts'
-import { listAcls } from '../../client/admin/acls/index.ts'
-import { type Cluster, RequestRefusedError } from '../../client/index.ts'
+
+import { listAcls } from '../../client/engine/admin/acls/index.ts'
+import { type Cluster, RequestRefusedError } from '../../client/engine/index.ts'
+import { messageOf, nameText, RookeryError } from '../../foundation/base/index.ts'
+import { type Acl, aclCovers, aclPatternOf, ErrorCode } from '../../foundation/protocol/index.ts'
 import { scheduleTargets, writersIn } from '../../operations/writers/index.ts'
-import { type Acl, aclCovers, aclPatternOf, ErrorCode } from '../../protocol/index.ts'
 import { note } from '../terminal/output.ts'
 
 interface Schedule {

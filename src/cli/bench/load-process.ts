@@ -1,6 +1,6 @@
 /** Runs a `Load` in a process of its own, so that neither other loads nor the statistics delay its records. */
 import { fork } from 'node:child_process'
-import { type Deferred, deferred } from '../../base/index.ts'
+import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import { BenchError, Load, type LoadHandle, type LoadSpec } from '../../operations/bench/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { reportOf } from '../terminal/fault-report.ts'

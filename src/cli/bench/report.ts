@@ -1,7 +1,7 @@
 /** The words and the table of a result, for the terminal and for the page. */
-import { counted, percentText } from '../../base/index.ts'
+import { counted, percentText } from '../../foundation/base/index.ts'
+import { maxStolenShare } from '../../foundation/platform/index.ts'
 import type { BenchProgress, BenchResult, BenchStep } from '../../operations/bench/index.ts'
-import { maxStolenShare } from '../../platform/index.ts'
 import { durationText, sizeText, table } from '../terminal/output.ts'
 import { type Column, printable } from '../terminal/table.ts'
 

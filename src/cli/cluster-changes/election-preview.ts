@@ -1,6 +1,7 @@
 /** The preview of an unclean election. */
-import { counted, partitionName } from '../../base/index.ts'
-import type { WaitingPartition } from '../../client/index.ts'
+
+import type { WaitingPartition } from '../../client/engine/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
 import { table } from '../terminal/output.ts'
 
 interface ElectionPreview {

@@ -1,4 +1,4 @@
-import type { Cluster } from '../../client/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
 import { brokersWithFixedVoters } from '../../operations/rebalance/index.ts'
 import { note } from '../terminal/output.ts'
 

@@ -1,6 +1,7 @@
 /** Shows and runs the plans of `rebalance`, `brokers drain` and `topics alter --replication-factor`. */
-import { counted, partitionName, RookeryError, someOf } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+
+import type { Cluster } from '../../client/engine/index.ts'
+import { counted, partitionName, RookeryError, someOf } from '../../foundation/base/index.ts'
 import {
   addedReplicas,
   type BrokerChange,

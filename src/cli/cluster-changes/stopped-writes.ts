@@ -1,5 +1,5 @@
 /** Asks before a command stops writes or loses records. */
-import { RookeryError } from '../../base/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
 import { confirmed, note } from '../terminal/output.ts'
 
 /**

@@ -1,5 +1,6 @@
-import { counted, partitionName } from '../../base/index.ts'
-import type { Address } from '../../client/index.ts'
+import type { Address } from '../../client/engine/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
 import {
   Backup,
   type BackupResult,
@@ -7,7 +8,6 @@ import {
   restore as restoreBackup,
   verifyBackup,
 } from '../../operations/backup/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { runCopyJob } from '../copying/copy-job.ts'
 import { linesOf, listed, pausedLines, timeOption } from '../copying/mirror-text.ts'

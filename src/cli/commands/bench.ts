@@ -1,7 +1,9 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
-import { decodeTextFile, messageOf } from '../../base/index.ts'
+import { decodeTextFile, messageOf } from '../../foundation/base/index.ts'
+import { createRealPlatform, meterStolenTime, replaceFile } from '../../foundation/platform/index.ts'
+import type { Codec } from '../../foundation/protocol/index.ts'
 import {
   type BenchResult,
   isBenchResult,
@@ -9,8 +11,6 @@ import {
   runBench,
   usedPartitionCount,
 } from '../../operations/bench/index.ts'
-import { createRealPlatform, meterStolenTime, replaceFile } from '../../platform/index.ts'
-import type { Codec } from '../../protocol/index.ts'
 import { openLoadProcess } from '../bench/load-process.ts'
 import { pageOf, pageStart } from '../bench/page.ts'
 import { type NamedResult, progressText, reportText, stepText } from '../bench/report.ts'

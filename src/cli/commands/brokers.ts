@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { counted, partitionName, someOf, suggested, zeroUuid } from '../../base/index.ts'
 import {
   type Cluster,
   describeQuorum,
@@ -8,7 +7,9 @@ import {
   registeredBrokers,
   removeVoter,
   unregisterController,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, partitionName, someOf, suggested, zeroUuid } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import {
   type BrokerListing,
   brokersWithFixedVoters,
@@ -17,7 +18,6 @@ import {
   listBrokers,
   unregisterBroker,
 } from '../../operations/rebalance/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
 import { noteFixedVoters } from '../cluster-changes/fixed-voters.ts'
 import { UnsafeOperationError } from '../cluster-changes/moves.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'

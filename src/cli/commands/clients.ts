@@ -1,5 +1,5 @@
-import { counted, loopStateText, percentText, totalShareOf } from '../../base/index.ts'
-import { type ClusterLoad, describeLoad } from '../../client/index.ts'
+import { type ClusterLoad, describeLoad } from '../../client/engine/index.ts'
+import { counted, loopStateText, percentText, totalShareOf } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
 import { note, show, sizeColumn, table } from '../terminal/output.ts'

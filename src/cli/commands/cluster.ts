@@ -1,11 +1,11 @@
-import { addressText, counted } from '../../base/index.ts'
 import {
   type ClusterDescription,
   describeCluster,
   downNodesText,
   missingVoteText,
   type NodeDescription,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { addressText, counted } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'

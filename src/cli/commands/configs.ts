@@ -6,8 +6,8 @@ import {
   describeConfigs,
   settingsWarnings,
   titleOf,
-} from '../../client/index.ts'
-import { isAlterable } from '../../config/index.ts'
+} from '../../client/engine/index.ts'
+import { isAlterable } from '../../foundation/config/index.ts'
 import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import { counted, parseExactJson, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   beyondEndText,
   type Cluster,
@@ -17,8 +16,9 @@ import {
   startingOffsets,
   startingOffsetsEach,
   tailReader,
-} from '../../client/index.ts'
-import { copyHeaders } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, parseExactJson, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { copyHeaders } from '../../foundation/protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
 import { type DataFormat, formatData, parseData, schemaParts } from '../records/data-format.ts'
@@ -155,7 +155,7 @@ async function createReading(
 ): Promise<Reading> {
   const untilEnd = options.exit === true
   if (options.group !== undefined && options.share === true) {
-    const { ShareReader } = await import('../../client/share/index.ts')
+    const { ShareReader } = await import('../../client/engine/share/index.ts')
     const { group: groupId, max: limit } = options
     const onProblem = (text: string) => note(`rookery: ${text}`)
     return new ShareReader(cluster, {

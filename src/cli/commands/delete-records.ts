@@ -1,4 +1,3 @@
-import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   beyondEndText,
   type Cluster,
@@ -11,7 +10,8 @@ import {
   parseFroms,
   positionsAllowed,
   startingOffsetsEach,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'

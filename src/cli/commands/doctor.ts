@@ -1,4 +1,4 @@
-import { Cluster, connectionFaultText } from '../../client/index.ts'
+import { Cluster, connectionFaultText } from '../../client/engine/index.ts'
 import { targetOf } from '../connection/client-settings.ts'
 import type { ClusterCommandOptions } from '../connection/connect.ts'
 import {

@@ -1,4 +1,4 @@
-import { highestKnownLevel, listFeatures, upgradeFeature } from '../../client/index.ts'
+import { highestKnownLevel, listFeatures, upgradeFeature } from '../../client/engine/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { show, table } from '../terminal/output.ts'

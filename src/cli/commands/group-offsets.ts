@@ -1,4 +1,3 @@
-import { counted } from '../../base/index.ts'
 import {
   applyReset,
   beyondEndText,
@@ -10,7 +9,8 @@ import {
   planReset,
   positionsAllowed,
   shiftedReset,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'

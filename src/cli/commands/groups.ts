@@ -1,4 +1,3 @@
-import { counted, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   type DescribedMember,
   deleteGroup,
@@ -10,7 +9,8 @@ import {
   listGroupLags,
   listGroups,
   RequestRefusedError,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
 import { agoText, confirmed, note, show, table } from '../terminal/output.ts'

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
-import { addressText, listText, suggested } from '../../base/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
+import { addressText, listText, suggested } from '../../foundation/base/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { ClusterFolder } from '../init/cluster-folder.ts'
 import {

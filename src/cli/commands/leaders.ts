@@ -1,4 +1,3 @@
-import { counted, partitionName, someOf, type TopicPartition } from '../../base/index.ts'
 import {
   alterReassignments,
   type Cluster,
@@ -9,8 +8,9 @@ import {
   offlinePartitions,
   type PartitionOutcome,
   type Placement,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, partitionName, someOf, type TopicPartition } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { previewsOf, previewText } from '../cluster-changes/election-preview.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'

@@ -1,4 +1,4 @@
-import { alterConfigs, type Cluster, type ConfigChange, describeConfigs } from '../../client/index.ts'
+import { alterConfigs, type Cluster, type ConfigChange, describeConfigs } from '../../client/engine/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'

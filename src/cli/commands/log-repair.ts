@@ -1,8 +1,14 @@
 import { join } from 'node:path'
-import type { Uuid } from '../../base/index.ts'
-import { cutRecordsFolder, executeRepair, type PartitionRepair, planRepair, type RepairPlan } from '../../log/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
-import { silentLogger } from '../../telemetry/index.ts'
+import type { Uuid } from '../../foundation/base/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
+import { silentLogger } from '../../foundation/telemetry/index.ts'
+import {
+  cutRecordsFolder,
+  executeRepair,
+  type PartitionRepair,
+  planRepair,
+  type RepairPlan,
+} from '../../storage/log/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { keepingOwners } from '../local-files/directory-owner.ts'
 import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/folder.ts'

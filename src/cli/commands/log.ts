@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises'
-import { counted, messageOf } from '../../base/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
+import { counted, messageOf } from '../../foundation/base/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { type DumpedBatch, type DumpedRecord, type DumpedRest, dumpSegments } from '../log-files/dump.ts'
 import { type Finding, Findings } from '../log-files/findings.ts'

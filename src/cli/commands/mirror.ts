@@ -1,5 +1,5 @@
-import { counted, dashed } from '../../base/index.ts'
-import type { Address, Cluster } from '../../client/index.ts'
+import type { Address, Cluster } from '../../client/engine/index.ts'
+import { counted, dashed } from '../../foundation/base/index.ts'
 import {
   checkMove,
   copyBack,

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { PropertiesEditor } from 'properties-file/editor'
-import { hasKeyMaterial, suggested } from '../../base/index.ts'
-import { parseBootstrapServers } from '../../client/index.ts'
-import { passwordSettings } from '../../config/index.ts'
+import { parseBootstrapServers } from '../../client/engine/index.ts'
+import { hasKeyMaterial, suggested } from '../../foundation/base/index.ts'
+import { passwordSettings } from '../../foundation/config/index.ts'
 import { targetOf } from '../connection/client-settings.ts'
 import {
   currentProfile,

@@ -1,4 +1,3 @@
-import { counted, nameText } from '../../base/index.ts'
 import {
   type Cluster,
   discardJobs,
@@ -11,7 +10,8 @@ import {
   recordJson,
   retryJobs,
   wholeTopicScan,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, nameText } from '../../foundation/base/index.ts'
 import { retryRiskOf } from '../../operations/writers/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'

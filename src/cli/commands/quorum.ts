@@ -1,4 +1,3 @@
-import { addressText, type Uuid, zeroUuid } from '../../base/index.ts'
 import {
   addVoter,
   type Cluster,
@@ -9,9 +8,10 @@ import {
   type QuorumMember,
   RequestRefusedError,
   removeVoter,
-} from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { addressText, type Uuid, zeroUuid } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { noteFixedVoters } from '../cluster-changes/fixed-voters.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'

@@ -1,4 +1,10 @@
-import { alterQuotas, type Cluster, type EntityQuotas, listQuotas, type QuotaEntity } from '../../client/index.ts'
+import {
+  alterQuotas,
+  type Cluster,
+  type EntityQuotas,
+  listQuotas,
+  type QuotaEntity,
+} from '../../client/engine/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { note, show, sizeText, table } from '../terminal/output.ts'

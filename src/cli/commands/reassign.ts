@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { counted, decodeTextFile, messageOf, someOf, type TopicPartition } from '../../base/index.ts'
 import {
   alterReassignments,
   type Cluster,
@@ -17,7 +16,8 @@ import {
   type ReassignmentChange,
   type ReplicaFolder,
   reassignmentWarnings,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, decodeTextFile, messageOf, someOf, type TopicPartition } from '../../foundation/base/index.ts'
 import {
   BatchThrottle,
   brokersWithoutRoom,

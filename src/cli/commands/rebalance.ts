@@ -1,5 +1,5 @@
-import { counted, partitionName, someOf, suggested } from '../../base/index.ts'
-import { matchingTopics } from '../../client/index.ts'
+import { matchingTopics } from '../../client/engine/index.ts'
+import { counted, partitionName, someOf, suggested } from '../../foundation/base/index.ts'
 import {
   type ClusterLayout,
   confirmLayout,

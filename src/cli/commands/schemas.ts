@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { counted, parseExactJson, suggested } from '../../base/index.ts'
-import type { SchemaReference } from '../../schemas/index.ts'
+import { counted, parseExactJson, suggested } from '../../foundation/base/index.ts'
+import type { SchemaReference } from '../../foundation/schemas/index.ts'
 import { applyProfile } from '../connection/profiles.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { RegistryClient, type RegistryOptions, RegistryRequestError } from '../schemas/registry-client.ts'

@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
-import { counted, metadataTopic, partitionName, someOf, suggested } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { isInternalTopic, schemasTopic } from '../../config/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { counted, metadataTopic, partitionName, someOf, suggested } from '../../foundation/base/index.ts'
+import { isInternalTopic, schemasTopic } from '../../foundation/config/index.ts'
+import { createRealPlatform, type ObjectStore } from '../../foundation/platform/index.ts'
 import { MirrorError, selectorOf } from '../../operations/mirror/index.ts'
 import {
   type FoundLog,
@@ -14,7 +15,6 @@ import {
   type RefillPlan,
   refill as refillTopics,
 } from '../../operations/refill/index.ts'
-import { createRealPlatform, type ObjectStore } from '../../platform/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { linesOf, listed } from '../copying/mirror-text.ts'
 import { type StoreOptions, withStore } from '../copying/store.ts'

@@ -1,4 +1,3 @@
-import { counted, listText, nameText, nearestOf } from '../../base/index.ts'
 import {
   alterConfigs,
   type Cluster,
@@ -16,8 +15,9 @@ import {
   type TopicOutcome,
   totalBytes,
   UnknownTopicError,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, listText, nameText, nearestOf } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'

@@ -1,4 +1,3 @@
-import { counted, partitionName } from '../../base/index.ts'
 import {
   type Cluster,
   describeTransaction,
@@ -8,7 +7,8 @@ import {
   type HangingTransaction,
   listTransactions,
   type TransactionDescription,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { agoText, confirmed, durationText, note, show, table } from '../terminal/output.ts'

@@ -1,4 +1,4 @@
-import { deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/index.ts'
+import { deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/engine/index.ts'
 import { noteSchedulesOfUsers } from '../acls/schedule-grants.ts'
 import { canLogIn } from '../connection/can-log-in.ts'
 import { prepareClientFiles } from '../connection/client-files.ts'

@@ -1,5 +1,5 @@
-import { Cluster, SecurityError } from '../../client/index.ts'
-import type { SaslCredentials } from '../../protocol/index.ts'
+import { Cluster, SecurityError } from '../../client/engine/index.ts'
+import type { SaslCredentials } from '../../foundation/protocol/index.ts'
 import type { Target } from './client-settings.ts'
 
 /** Tries one login. False if the broker refuses it, which it also does if the listener lacks the mechanism. */

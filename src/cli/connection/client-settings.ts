@@ -1,5 +1,5 @@
-import type { ClusterOptions } from '../../client/index.ts'
-import { createRealPlatform, loadTlsIdentity, TlsError } from '../../platform/index.ts'
+import type { ClusterOptions } from '../../client/engine/index.ts'
+import { createRealPlatform, loadTlsIdentity, TlsError } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { type Properties, readProperties } from '../settings.ts'
 import { note } from '../terminal/output.ts'
@@ -44,7 +44,7 @@ export async function targetOf(options: TargetOptions): Promise<Target> {
 
 /** The parser is loaded late, because most commands run without client settings. */
 async function parse(properties: Properties, fileName: string | undefined) {
-  const { parseClientSettings } = await import('../../config/index.ts')
+  const { parseClientSettings } = await import('../../foundation/config/index.ts')
   const { readSettingsFile } = await import('../local-files/settings-files.ts')
   return parseClientSettings(properties, { fileName, env: process.env, readFile: readSettingsFile })
 }

@@ -1,4 +1,4 @@
-import { Cluster, type ClusterOptions } from '../../client/index.ts'
+import { Cluster, type ClusterOptions } from '../../client/engine/index.ts'
 import { endWithReader, note, type OutputOptions } from '../terminal/output.ts'
 import { type Target, type TargetOptions, targetOf } from './client-settings.ts'
 

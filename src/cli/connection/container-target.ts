@@ -1,6 +1,6 @@
-import { isEveryAddress } from '../../base/index.ts'
-import { ConfigError, type ParsedConfig, parseConfig } from '../../config/index.ts'
-import type { Network } from '../../platform/index.ts'
+import { isEveryAddress } from '../../foundation/base/index.ts'
+import { ConfigError, type ParsedConfig, parseConfig } from '../../foundation/config/index.ts'
+import type { Network } from '../../foundation/platform/index.ts'
 import { configInputOf } from '../local-files/settings-files.ts'
 
 interface ContainerTarget {

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { addressText, messageOf } from '../../base/index.ts'
-import type { HealthReport } from '../../node/index.ts'
+import type { HealthReport } from '../../broker/node/index.ts'
+import { addressText, messageOf } from '../../foundation/base/index.ts'
 
 export interface HealthQuestion {
   readonly host: string

@@ -1,4 +1,4 @@
-import { advisedFaultText, Cluster, ClusterUnreachableError, SecurityError } from '../../client/index.ts'
+import { advisedFaultText, Cluster, ClusterUnreachableError, SecurityError } from '../../client/engine/index.ts'
 import { UsageError } from '../exit.ts'
 import { readProperties } from '../settings.ts'
 import { note } from '../terminal/output.ts'

@@ -1,6 +1,7 @@
 /** The texts of `rookery mirror`, some of which `backup` and `restore` share. */
-import { counted, partitionName } from '../../base/index.ts'
-import { parseFrom } from '../../client/index.ts'
+
+import { parseFrom } from '../../client/engine/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
 import {
   type Finding,
   type FinishedMove,

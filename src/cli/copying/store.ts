@@ -1,7 +1,7 @@
 import { readdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute } from 'node:path'
-import { createRealPlatform, type ObjectStore, openObjectStore } from '../../platform/index.ts'
+import { createRealPlatform, type ObjectStore, openObjectStore } from '../../foundation/platform/index.ts'
 
 export interface StoreOptions {
   readonly s3Endpoint?: string

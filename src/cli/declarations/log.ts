@@ -1,6 +1,6 @@
 /** Declares `log`. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { isUuid, type Uuid, zeroUuid } from '../../base/index.ts'
+import { isUuid, type Uuid, zeroUuid } from '../../foundation/base/index.ts'
 import type { DumpOptions, VerifyOptions } from '../commands/log.ts'
 import type { RepairOptions } from '../commands/log-repair.ts'
 import { wholeNumber } from '../options.ts'

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { createGunzip } from 'node:zlib'
-import { messageOf, UsageError } from '../../base/index.ts'
+import { messageOf, UsageError } from '../../foundation/base/index.ts'
 
 export const architectures: readonly string[] = ['x64', 'arm64']
 export const releaseFile = 'release.json'

@@ -14,8 +14,8 @@
  * current, complete folder only gets a warning that names the topics. Certificates from a CA that the nodes do not trust yet
  * are refused. `--allow-deletion` and `--allow-lock-out` override the two refusals. Everything else here is a warning.
  */
-import { counted, listText } from '../../base/index.ts'
-import { type AnyKey, brokerKeys, namesSecret } from '../../config/index.ts'
+import { counted, listText } from '../../foundation/base/index.ts'
+import { type AnyKey, brokerKeys, namesSecret } from '../../foundation/config/index.ts'
 import { sharedSettingsFile } from '../init/cluster-plan.ts'
 import { certificatesIn, certificatesOnlyIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
 import { hasMissed, historyFile } from './folder-history.ts'

@@ -1,5 +1,5 @@
 /** A call of a function of host.sh, and its results. The command and the agent both make such calls. */
-import { RookeryError } from '../../base/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
 import type { Outcome } from './remote.ts'
 
 export class DeployError extends RookeryError {

@@ -1,7 +1,7 @@
 /** Merges and compares a node's settings files. Only the release on the host judges the values, with `start --check`. */
 import { posix } from 'node:path'
-import { isEveryAddress } from '../../base/index.ts'
-import { isSecretBrokerKey, namesSecret } from '../../config/index.ts'
+import { isEveryAddress } from '../../foundation/base/index.ts'
+import { isSecretBrokerKey, namesSecret } from '../../foundation/config/index.ts'
 import { sharedSettingsFile } from '../init/cluster-plan.ts'
 import { splitNodeProperties } from '../init/machine-files.ts'
 import { entriesOf } from '../init/properties-text.ts'

@@ -1,5 +1,5 @@
 /** The plan of a deploy, as a pure function from the wanted state and the hosts' states. */
-import { counted, listText, suggested } from '../../base/index.ts'
+import { counted, listText, suggested } from '../../foundation/base/index.ts'
 import { minNotifySystemd, startArguments, unitText } from '../init/unit.ts'
 import type { Release } from './archive.ts'
 import { certificatesOnlyIn, haveSameCertificates, isTrustedBy } from './certificates.ts'

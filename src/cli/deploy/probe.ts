@@ -1,5 +1,5 @@
 /** Locks the hosts, and learns their states and the cluster's. It leaves nothing on a host but the unpacked archive. */
-import { ConfigError, parseConfig } from '../../config/index.ts'
+import { ConfigError, parseConfig } from '../../foundation/config/index.ts'
 import { type Archive, parseRelease } from './archive.ts'
 import { parseNote } from './folder-history.ts'
 import { changesAuthority, retentionKeys } from './harm.ts'

@@ -1,6 +1,6 @@
 /** Executes the steps of a plan in their order, and stops at the first that fails. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf, unreachable } from '../../base/index.ts'
+import { messageOf, unreachable } from '../../foundation/base/index.ts'
 import type { DoctorFinding } from '../doctor/finding.ts'
 import type { Change } from './agent/change-node.ts'
 import { DeployError } from './host-calls.ts'

@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/index.ts'
+import { unreachable } from '../../foundation/base/index.ts'
 import type { NodeChange, Step } from './model.ts'
 
 /** The step for the operator. Empty for a step that changes nothing. */

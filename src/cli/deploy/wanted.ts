@@ -1,7 +1,7 @@
 /** Reads the wanted state from the folder of `rookery init`. */
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
-import { suggested } from '../../base/index.ts'
+import { suggested } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
 import { nodeProperties } from '../init/machine-files.ts'

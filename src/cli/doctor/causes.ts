@@ -1,5 +1,5 @@
-import { partitionName } from '../../base/index.ts'
-import { type Cause, causesOf, type TopicMetadata, type UnhealthyPartition } from '../../client/index.ts'
+import { type Cause, causesOf, type TopicMetadata, type UnhealthyPartition } from '../../client/engine/index.ts'
+import { partitionName } from '../../foundation/base/index.ts'
 
 /** The causes of the trouble of the named partitions, as far as a Metadata response shows them. */
 export function partitionCauses(

@@ -1,4 +1,3 @@
-import { counted, messageOf, partitionName, someOf } from '../../base/index.ts'
 import {
   askQuorum,
   type Cluster,
@@ -27,9 +26,10 @@ import {
   type TopicMetadata,
   takesWrites,
   unreadableAdvice,
-} from '../../client/index.ts'
-import { offsetsTopic, transactionsTopic } from '../../config/index.ts'
-import { apis } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, messageOf, partitionName, someOf } from '../../foundation/base/index.ts'
+import { offsetsTopic, transactionsTopic } from '../../foundation/config/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { durationText, sizeText } from '../terminal/output.ts'
 import { adviceText, causesText, partitionCauses } from './causes.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'

@@ -1,5 +1,5 @@
-import { type ClientLoad, loopStateText, nameText, percentText, suggested } from '../../base/index.ts'
-import { type Cluster, describeLoad } from '../../client/index.ts'
+import { type Cluster, describeLoad } from '../../client/engine/index.ts'
+import { type ClientLoad, loopStateText, nameText, percentText, suggested } from '../../foundation/base/index.ts'
 import { type DoctorFinding, warn } from './finding.ts'
 
 /** One finding for each broker with a full or throttled event loop. Other checks report a broker that is down. */

@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import type { Cluster } from '../../client/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
-import { apis } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { lockHolderOf } from '../log-files/folder.ts'
 import { roomFinding } from './cluster-checks.ts'
 import { type DoctorFinding, ok, warn } from './finding.ts'
@@ -12,7 +12,7 @@ const fewOpenFiles = 4096
 
 /** The log folders that a configuration file names. Throws `ConfigError` for one that can't be read or used. */
 export async function configuredFolders(file: string): Promise<readonly string[]> {
-  const { parseConfig } = await import('../../config/index.ts')
+  const { parseConfig } = await import('../../foundation/config/index.ts')
   const { configInputOf } = await import('../local-files/settings-files.ts')
   const { enterNodeFolder } = await import('../local-files/stopped-node-config.ts')
   const [input, here] = [configInputOf(file), process.cwd()]

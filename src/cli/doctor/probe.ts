@@ -1,4 +1,3 @@
-import { messageOf } from '../../base/index.ts'
 import {
   type Cluster,
   createTopics,
@@ -6,7 +5,8 @@ import {
   Fetcher,
   isPermissionFault,
   TopicWriter,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
 import { clockFinding } from './cluster-checks.ts'
 import { type DoctorFinding, fail, ok } from './finding.ts'
 

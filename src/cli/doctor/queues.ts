@@ -1,7 +1,14 @@
-import { counted, nameText, partitionName, RookeryError, suggested } from '../../base/index.ts'
-import { type Cluster, connectionFaultText, latest, listGroups, probeOffsets, QueueSurvey } from '../../client/index.ts'
-import { shareStateTopic } from '../../config/index.ts'
-import { apis, ErrorCode, errorName } from '../../protocol/index.ts'
+import {
+  type Cluster,
+  connectionFaultText,
+  latest,
+  listGroups,
+  probeOffsets,
+  QueueSurvey,
+} from '../../client/engine/index.ts'
+import { counted, nameText, partitionName, RookeryError, suggested } from '../../foundation/base/index.ts'
+import { shareStateTopic } from '../../foundation/config/index.ts'
+import { apis, ErrorCode, errorName } from '../../foundation/protocol/index.ts'
 import { type DoctorFinding, fail, warn } from './finding.ts'
 
 /** Finds the partitions of queues that deliver nothing, and the topics in which jobs wait for a group without workers. */

@@ -1,6 +1,5 @@
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { addressText, isLoopback } from '../../base/index.ts'
 import {
   type Address,
   advertisedFaultText,
@@ -10,9 +9,10 @@ import {
   connectionFaultText,
   parseBootstrapServers,
   SecurityError,
-} from '../../client/index.ts'
-import { type LookUp, type Network, realResolver } from '../../platform/index.ts'
-import { apis } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { addressText, isLoopback } from '../../foundation/base/index.ts'
+import { type LookUp, type Network, realResolver } from '../../foundation/platform/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import type { Target } from '../connection/client-settings.ts'
 import { connectionFlags } from '../terminal/fault-report.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'

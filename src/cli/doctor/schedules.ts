@@ -1,13 +1,13 @@
-import { isTrue, nameText, RookeryError, scheduleSuffix, suggested } from '../../base/index.ts'
 import {
   type Cluster,
   describeTopicSettings,
   scanScheduled,
   type TopicScan,
   wholeTopicScan,
-} from '../../client/index.ts'
-import { isUnpromotedCopy, scheduleTargetOf } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { isTrue, nameText, RookeryError, scheduleSuffix, suggested } from '../../foundation/base/index.ts'
+import { isUnpromotedCopy, scheduleTargetOf } from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { durationText } from '../terminal/output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 

@@ -1,14 +1,14 @@
 import type { X509Certificate } from 'node:crypto'
-import { counted, dashed, isLoopback } from '../../base/index.ts'
 import {
   type Cluster,
   describeConfigs,
   expectNoError,
   isPermissionFault,
   type SecurityError,
-} from '../../client/index.ts'
-import { authorityOf } from '../../platform/index.ts'
-import { type Acl, aclCodes, aclOperations, apis, ErrorCode, grantCommand } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, dashed, isLoopback } from '../../foundation/base/index.ts'
+import { authorityOf } from '../../foundation/platform/index.ts'
+import { type Acl, aclCodes, aclOperations, apis, ErrorCode, grantCommand } from '../../foundation/protocol/index.ts'
 import type { Target } from '../connection/client-settings.ts'
 import { durationText } from '../terminal/output.ts'
 import { reachableBroker } from './cluster-checks.ts'

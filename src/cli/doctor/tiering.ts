@@ -1,5 +1,5 @@
-import { counted, listText, partitionName, suggested } from '../../base/index.ts'
-import { type Cluster, describeTiering, type TieringDescription } from '../../client/index.ts'
+import { type Cluster, describeTiering, type TieringDescription } from '../../client/engine/index.ts'
+import { counted, listText, partitionName, suggested } from '../../foundation/base/index.ts'
 import { durationText, sizeText } from '../terminal/output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 

@@ -2,8 +2,13 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { messageOf } from '../../base/index.ts'
-import { certificateFault, createAuthority, issueCertificate, type KeyAndCertificate } from '../../platform/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import {
+  certificateFault,
+  createAuthority,
+  issueCertificate,
+  type KeyAndCertificate,
+} from '../../foundation/platform/index.ts'
 import { javaProperties } from '../connection/client-files.ts'
 import { UsageError } from '../exit.ts'
 import { claimPrivateFolder, createPrivateFiles, writeFolderFile } from '../local-files/private-files.ts'

@@ -1,6 +1,6 @@
 /** The facts from which `rookery init` makes all files. They are stored as `operator/cluster.json`. */
 import { isIP } from 'node:net'
-import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid, messageOf } from '../../base/index.ts'
+import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid, messageOf } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 
 export const planFormat = 1

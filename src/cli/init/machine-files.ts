@@ -1,5 +1,5 @@
 /** The files of one machine. Their paths are relative, so a node runs wherever its folder is copied. */
-import { addressText, isLoopback, suggested } from '../../base/index.ts'
+import { addressText, isLoopback, suggested } from '../../foundation/base/index.ts'
 import { type ClusterPlan, type Machine, planFormat, voterAddresses } from './cluster-plan.ts'
 import { type Entry, entriesOf, linesOf } from './properties-text.ts'
 import { minNotifySystemd, nodeHome, startArguments, unitPath, unitText } from './unit.ts'

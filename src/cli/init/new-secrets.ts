@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { certificateFault, createAuthority, type KeyAndCertificate } from '../../platform/index.ts'
+import { certificateFault, createAuthority, type KeyAndCertificate } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { randomPassword, removePrivateFile, writeFolderFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'

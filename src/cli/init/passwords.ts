@@ -1,5 +1,5 @@
 /** Where the passwords are in the files of `rookery init`. */
-import { parseJaasConfig } from '../../config/index.ts'
+import { parseJaasConfig } from '../../foundation/config/index.ts'
 import { type ClusterPlan, type PasswordName, passwordNames } from './cluster-plan.ts'
 import { settingIn, withSetting } from './properties-text.ts'
 

@@ -1,6 +1,6 @@
 /** Finds and changes settings in the text of a properties file, however it is typed. */
 import { escapeValue } from 'properties-file/escape'
-import { parseProperties } from '../../config/index.ts'
+import { parseProperties } from '../../foundation/config/index.ts'
 
 export interface Entry {
   readonly key: string

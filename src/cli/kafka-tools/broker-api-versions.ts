@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { messageOf } from '../../base/index.ts'
-import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { apis } from '../../protocol/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/engine/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { printLines, type ToolOptions, toolCommand, withToolCluster } from './tool.ts'
 
 export function command(): Command {

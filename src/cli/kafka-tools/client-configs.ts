@@ -9,7 +9,7 @@ import {
   type QuotaEntity,
   type ScramName,
   setPassword,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
 import { UsageError } from '../exit.ts'
 import { printLines } from './tool.ts'
 

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { dashed } from '../../base/index.ts'
 import {
   alterConfigs,
   type Cluster,
@@ -10,7 +9,8 @@ import {
   describeConfigs,
   groupsWithConfigs,
   listGroups,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { dashed } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 import { readProperties } from '../settings.ts'
 import { alterClients, clientEntities, describeClients, type NamedEntity } from './client-configs.ts'

@@ -1,5 +1,4 @@
 import { type Command, Option } from 'commander'
-import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
@@ -9,7 +8,8 @@ import {
   headerTexts,
   parseFrom,
   startingOffsets,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 import { type Properties, readProperties } from '../settings.ts'
 import { isTerminal, note, whenReaderIsGone, write } from '../terminal/output.ts'

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
-import { type Cluster, TopicWriter } from '../../client/index.ts'
-import type { RecordInput } from '../../protocol/index.ts'
+import { type Cluster, TopicWriter } from '../../client/engine/index.ts'
+import type { RecordInput } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import { type Properties, readProperties } from '../settings.ts'
 import { type InputLine, openLineInput, readLines } from '../terminal/line-input.ts'

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { addressText, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   deleteGroup,
@@ -8,8 +7,9 @@ import {
   groupByTopic,
   listGroups,
   RequestRefusedError,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { addressText, type TopicPartition } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import { note } from '../terminal/output.ts'
 import { deleteOffsets, type OffsetOptions, parseDateTime, parseDuration, resetOffsets } from './group-offsets.ts'

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { dashed } from '../../base/index.ts'
-import { type Cluster, GroupReader, parseFrom } from '../../client/index.ts'
+import { type Cluster, GroupReader, parseFrom } from '../../client/engine/index.ts'
+import { dashed } from '../../foundation/base/index.ts'
 import type { Properties } from '../settings.ts'
 import { IdleLimit } from './idle-limit.ts'
 import { mebibyte, noteIgnored, positive } from './perf-test.ts'

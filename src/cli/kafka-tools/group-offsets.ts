@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from 'commander'
-import { partitionName } from '../../base/index.ts'
 import {
   applyReset,
   type Cluster,
@@ -9,8 +8,9 @@ import {
   type OffsetReset,
   planReset,
   shiftedReset,
-} from '../../client/index.ts'
-import { apis } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { partitionName } from '../../foundation/base/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import { note } from '../terminal/output.ts'
 import { printTable, type Row } from './group-table.ts'

@@ -1,5 +1,5 @@
-import { maxTimerMs } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { maxTimerMs } from '../../foundation/base/index.ts'
 import { endSignals } from '../exit.ts'
 
 interface Reader {

@@ -1,6 +1,6 @@
 /** The parts that the two perf-test tools share. */
 import { InvalidArgumentError } from 'commander'
-import { listText } from '../../base/index.ts'
+import { listText } from '../../foundation/base/index.ts'
 import type { Properties } from '../settings.ts'
 import { note } from '../terminal/output.ts'
 import { integer } from './tool.ts'

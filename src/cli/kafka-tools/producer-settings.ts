@@ -1,4 +1,4 @@
-import type { Codec } from '../../protocol/index.ts'
+import type { Codec } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import type { Properties } from '../settings.ts'
 

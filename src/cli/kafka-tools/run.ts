@@ -1,5 +1,5 @@
 /**
- * Kafka's command line tools as thin wrappers over `client/`, so that health checks and scripts written for a Kafka image
+ * Kafka's command line tools as thin wrappers over `client/engine/`, so that health checks and scripts written for a Kafka image
  * keep working. They take Kafka's flags and give the exit codes and standard output of Kafka 4.4. They run as
  * `rookery kafka-topics ...`; the image links Kafka's file names to that.
  */

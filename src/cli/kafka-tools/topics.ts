@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { messageOf } from '../../base/index.ts'
 import {
   type Cluster,
   createPartitions,
@@ -9,8 +8,9 @@ import {
   expectNoError,
   findUnderReplicated,
   type TopicOutcome,
-} from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import { parseSettings } from '../settings.ts'
 import { note } from '../terminal/output.ts'

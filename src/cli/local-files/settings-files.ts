@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { decodeTextFile, hasKeyMaterial, messageOf } from '../../base/index.ts'
-import { ConfigError, type ConfigInput } from '../../config/index.ts'
+import { decodeTextFile, hasKeyMaterial, messageOf } from '../../foundation/base/index.ts'
+import { ConfigError, type ConfigInput } from '../../foundation/config/index.ts'
 
 /** Input for `parseConfig`: the named file and this process's environment. Throws `ConfigError`. */
 export function configInputOf(fileName: string | undefined): ConfigInput {

@@ -7,7 +7,7 @@ import {
   parseConfig,
   parseProperties,
   readSources,
-} from '../../config/index.ts'
+} from '../../foundation/config/index.ts'
 import { UsageError } from '../exit.ts'
 import { markerName } from '../start/local-cluster/layout.ts'
 import { configInputOf } from './settings-files.ts'

@@ -1,6 +1,7 @@
-import { messageOf } from '../../base/index.ts'
-import { offsetsTopic, transactionsTopic } from '../../config/index.ts'
-import { type GroupRecord, groupRecordCodec } from '../../group/index.ts'
+import { type GroupRecord, groupRecordCodec } from '../../broker/coordinators/group/index.ts'
+import { type TransactionRecord, transactionRecordCodec } from '../../broker/coordinators/transaction/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import { offsetsTopic, transactionsTopic } from '../../foundation/config/index.ts'
 import {
   type BatchView,
   codecById,
@@ -9,8 +10,7 @@ import {
   openRecordBytes,
   parseControlRecord,
   readRecords,
-} from '../../protocol/index.ts'
-import { type TransactionRecord, transactionRecordCodec } from '../../transaction/index.ts'
+} from '../../foundation/protocol/index.ts'
 import type { SegmentFile } from './folder.ts'
 import { type ScanFault, scanSegment } from './scan.ts'
 

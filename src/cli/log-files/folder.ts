@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { metadataTopic } from '../../base/index.ts'
-import { PartitionFiles, segmentFileName } from '../../log/index.ts'
-import { directoryLockHolder } from '../../platform/index.ts'
+import { metadataTopic } from '../../foundation/base/index.ts'
+import { directoryLockHolder } from '../../foundation/platform/index.ts'
+import { PartitionFiles, segmentFileName } from '../../storage/log/index.ts'
 import { UsageError } from '../exit.ts'
 
 /** One partition's folder, `orders-0/`. */

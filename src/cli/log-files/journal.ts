@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readJournal, segmentFileName } from '../../log/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
+import { readJournal, segmentFileName } from '../../storage/log/index.ts'
 import { sizeText } from '../terminal/output.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
-import { ReadBuffers, type Scan, scanBatches } from '../../log/index.ts'
-import { BatchView, batchHeaderBytes } from '../../protocol/index.ts'
+import { BatchView, batchHeaderBytes } from '../../foundation/protocol/index.ts'
+import { ReadBuffers, type Scan, scanBatches } from '../../storage/log/index.ts'
 
 /** A batch where it lies in a segment. */
 export interface ScannedBatch {

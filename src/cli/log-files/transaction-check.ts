@@ -1,5 +1,5 @@
-import { AbortedIndex, type AbortedTransaction, abortedEntryBytes } from '../../log/index.ts'
-import { type BatchView, CorruptBatchError, readMarker } from '../../protocol/index.ts'
+import { type BatchView, CorruptBatchError, readMarker } from '../../foundation/protocol/index.ts'
+import { AbortedIndex, type AbortedTransaction, abortedEntryBytes } from '../../storage/log/index.ts'
 import type { Findings } from './findings.ts'
 
 /** Compares a partition's `.txnindex` files with the transactions in its batches. */

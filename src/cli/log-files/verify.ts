@@ -1,6 +1,14 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { messageOf, metadataTopic } from '../../base/index.ts'
+import { messageOf, metadataTopic } from '../../foundation/base/index.ts'
+import type { Files } from '../../foundation/platform/index.ts'
+import {
+  BatchTooLargeError,
+  CorruptBatchError,
+  maxConsumedBatchBytes,
+  openRecordBytes,
+  readRecords,
+} from '../../foundation/protocol/index.ts'
 import {
   decodeProducerSnapshot,
   type EpochEntry,
@@ -29,15 +37,7 @@ import {
   segmentFileName,
   timeEntryBytes,
   type Verdict,
-} from '../../log/index.ts'
-import type { Files } from '../../platform/index.ts'
-import {
-  BatchTooLargeError,
-  CorruptBatchError,
-  maxConsumedBatchBytes,
-  openRecordBytes,
-  readRecords,
-} from '../../protocol/index.ts'
+} from '../../storage/log/index.ts'
 import type { Findings } from './findings.ts'
 import type { PartitionFolder, SegmentFile } from './folder.ts'
 import { readIndexFile, withoutRoom } from './index-files.ts'

@@ -1,4 +1,5 @@
-import { partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
+import { groupRecordCodec } from '../../broker/coordinators/group/index.ts'
+import { partitionFor } from '../../broker/coordinators/runtime/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
@@ -7,10 +8,9 @@ import {
   type GroupOffset,
   rangesFromEnd,
   startingOffsets,
-} from '../../client/index.ts'
-import { offsetsTopic } from '../../config/index.ts'
-import { partitionFor } from '../../coordinator-runtime/index.ts'
-import { groupRecordCodec } from '../../group/index.ts'
+} from '../../client/engine/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
+import { offsetsTopic } from '../../foundation/config/index.ts'
 
 /** The search gives up after so many records, over all partitions. */
 const maxSearchedRecords = 500_000

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { isBase64, messageOf, parseExactJson } from '../../base/index.ts'
+import { isBase64, messageOf, parseExactJson } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 
 /** The text encoding of a key or value. `schema` is JSON that `schema-data.ts` turns into the record's bytes and back. */

@@ -1,6 +1,5 @@
 /** The format `schema` of `consume` and `produce`. Loaded only if a command uses it. */
 import { isUtf8 } from 'node:buffer'
-import { nearestOf } from '../../base/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
@@ -8,10 +7,11 @@ import {
   RequestRefusedError,
   startingOffsets,
   UnknownTopicError,
-} from '../../client/index.ts'
-import { schemasTopic } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
-import { createEncoder, createSchemaEngine, RecordDecoder, type RecordPart } from '../../schemas/index.ts'
+} from '../../client/engine/index.ts'
+import { nearestOf } from '../../foundation/base/index.ts'
+import { schemasTopic } from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
+import { createEncoder, createSchemaEngine, RecordDecoder, type RecordPart } from '../../foundation/schemas/index.ts'
 import { UsageError } from '../exit.ts'
 import { note } from '../terminal/output.ts'
 import { printable } from '../terminal/table.ts'

@@ -1,9 +1,9 @@
 /** A client of any schema registry that has Confluent's REST API. */
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
-import { messageOf, RookeryError } from '../../base/index.ts'
-import { parseRegistryClientSettings, type RegistryClientSettings } from '../../config/index.ts'
-import { loadTlsIdentity, machineFiles, TlsError, tlsText, tokenSource } from '../../platform/index.ts'
+import { messageOf, RookeryError } from '../../foundation/base/index.ts'
+import { parseRegistryClientSettings, type RegistryClientSettings } from '../../foundation/config/index.ts'
+import { loadTlsIdentity, machineFiles, TlsError, tlsText, tokenSource } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
 import { readProperties } from '../settings.ts'

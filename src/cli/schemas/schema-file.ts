@@ -1,7 +1,7 @@
 import { extname } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { decodeTextFile, messageOf } from '../../base/index.ts'
-import { type SchemaType, withoutComments } from '../../schemas/index.ts'
+import { decodeTextFile, messageOf } from '../../foundation/base/index.ts'
+import { type SchemaType, withoutComments } from '../../foundation/schemas/index.ts'
 import { UsageError } from '../exit.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
 

@@ -1,7 +1,7 @@
 /** Turns `data.threads` into the number of event loops that a node runs. */
-import type { ParsedConfig } from '../../config/index.ts'
-import type { ThreadGroups } from '../../platform/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
+import type { ParsedConfig } from '../../foundation/config/index.ts'
+import type { ThreadGroups } from '../../foundation/platform/index.ts'
+import type { Logger } from '../../foundation/telemetry/index.ts'
 import { type ProcessLimits, readProcessLimits } from './process-limits.ts'
 
 const maxAutoThreads = 8

@@ -1,6 +1,12 @@
 import type { Writable } from 'node:stream'
-import { createRealPlatform } from '../../platform/index.ts'
-import { createLogger, type LogFields, type Logger, type LogLevel, LogLevels } from '../../telemetry/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
+import {
+  createLogger,
+  type LogFields,
+  type Logger,
+  type LogLevel,
+  LogLevels,
+} from '../../foundation/telemetry/index.ts'
 import { clearProgress, hasColors } from '../terminal/output.ts'
 import type { StartOptions } from './settings.ts'
 

@@ -1,6 +1,6 @@
 /** The real size of libuv's pool. A preloaded module may have started the pool before `sizeThreadPool` ran. */
 import { readdirSync } from 'node:fs'
-import type { Logger } from '../../telemetry/index.ts'
+import type { Logger } from '../../foundation/telemetry/index.ts'
 import { isPoolSizeGiven } from '../process/thread-pool.ts'
 import { readIfPresent } from './process-limits.ts'
 

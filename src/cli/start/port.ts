@@ -1,4 +1,4 @@
-import { ConfigError, type ParsedConfig } from '../../config/index.ts'
+import { ConfigError, type ParsedConfig } from '../../foundation/config/index.ts'
 
 /** The overrides that `--port` stands for. Throws `ConfigError` unless the node has one listener for clients. */
 export function portOverrides({ listeners, values }: ParsedConfig, port: number): string[] {

@@ -1,5 +1,5 @@
-import { counted } from '../../base/index.ts'
-import type { NodeView } from '../../node/index.ts'
+import type { NodeView } from '../../broker/node/index.ts'
+import { counted } from '../../foundation/base/index.ts'
 import { Progress } from '../terminal/output.ts'
 
 const pollMs = 100

@@ -1,7 +1,13 @@
-import { CoordinationError } from '../../control-plane/index.ts'
-import type { HttpListener } from '../../http/index.ts'
-import { type NodeOptions, type NodeView, type RunningNode, raftStorageOnDisk, startNode } from '../../node/index.ts'
-import { createRealPlatform, createRealThreads, type Platform } from '../../platform/index.ts'
+import type { HttpListener } from '../../broker/http/index.ts'
+import {
+  type NodeOptions,
+  type NodeView,
+  type RunningNode,
+  raftStorageOnDisk,
+  startNode,
+} from '../../broker/node/index.ts'
+import { CoordinationError } from '../../control-plane/coordination/index.ts'
+import { createRealPlatform, createRealThreads, type Platform } from '../../foundation/platform/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../exit.ts'
 import { tuneCollector } from '../process/collector.ts'
 import { note } from '../terminal/output.ts'
@@ -37,7 +43,8 @@ export async function runNode({ clusterStop, onStarting, onServing, ...options }
         http = await openHttpListener(view, options.logger)
         return http
       },
-      openSchemaRegistry: async (host) => await (await import('../../registry/index.ts')).openSchemaRegistry(host),
+      openSchemaRegistry: async (host) =>
+        await (await import('../../broker/schema-registry/index.ts')).openSchemaRegistry(host),
       poolThreads,
       openRaftStorage: raftStorageOnDisk,
       threads,

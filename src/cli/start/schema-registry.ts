@@ -3,7 +3,7 @@ import {
   type ParsedConfig,
   schemaRegistryListenerBeside,
   schemaRegistryListenersKey,
-} from '../../config/index.ts'
+} from '../../foundation/config/index.ts'
 
 const defaultPort = 8081
 

@@ -1,13 +1,13 @@
-import { isLoopback } from '../../base/index.ts'
+import type { NodeOptions } from '../../broker/node/index.ts'
+import { isLoopback } from '../../foundation/base/index.ts'
 import {
   bitnamiUsers,
   ConfigError,
   type ConfigInput,
   type ConfigProblem,
   type ParsedConfig,
-} from '../../config/index.ts'
-import type { NodeOptions } from '../../node/index.ts'
-import type { Logger, LogLevel } from '../../telemetry/index.ts'
+} from '../../foundation/config/index.ts'
+import type { Logger, LogLevel } from '../../foundation/telemetry/index.ts'
 import { configInputOf, readSettingsFile } from '../local-files/settings-files.ts'
 
 export interface StartOptions {
@@ -60,7 +60,7 @@ export async function readSettings<Config extends ParsedConfig>(
   ]
   const config = await collect(() => parse({ ...configInputOf(fileName), overrides }))
   // Loaded after `parse`, which may size libuv's pool: see thread-pool.ts.
-  const { parseTopicList, parseTopicsFile, parseUser, parseUserLines } = await import('../../node/index.ts')
+  const { parseTopicList, parseTopicsFile, parseUser, parseUserLines } = await import('../../broker/node/index.ts')
   const topics = [
     ...((await collect(() => topicsFile && parseTopicsFile(readSettingsFile(topicsFile), topicsFile))) || []),
     ...((await collect(() => parseTopicList(process.env.ROOKERY_TOPICS ?? '', 'ROOKERY_TOPICS'))) ?? []),

@@ -9,9 +9,9 @@
  */
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf } from '../../base/index.ts'
-import type { HealthReport, NodeView } from '../../node/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
+import type { HealthReport, NodeView } from '../../broker/node/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import type { Logger } from '../../foundation/telemetry/index.ts'
 
 const retryMs = 1000
 const pollMs = 50

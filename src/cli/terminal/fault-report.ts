@@ -1,8 +1,8 @@
-import { RookeryError } from '../../base/index.ts'
-import { advisedFaultText, ClusterUnreachableError } from '../../client/index.ts'
-import { ConfigError } from '../../config/index.ts'
-import { KafkaClientError } from '../../network/index.ts'
-import { DirectoryLockedError, FileError, NetworkError } from '../../platform/index.ts'
+import { advisedFaultText, ClusterUnreachableError } from '../../client/engine/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
+import { ConfigError } from '../../foundation/config/index.ts'
+import { KafkaClientError } from '../../foundation/network/index.ts'
+import { DirectoryLockedError, FileError, NetworkError } from '../../foundation/platform/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 
 export interface FaultReport {

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events'
 import type { Command } from 'commander'
-import { withoutKeyMaterial } from '../../base/index.ts'
+import { withoutKeyMaterial } from '../../foundation/base/index.ts'
 
 /** A command's help shows the lines that begin with its name. A command with subcommands shows the first line of each. */
 const examples = [

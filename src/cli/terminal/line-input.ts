@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
-import { byteOrderMarkOf, messageOf } from '../../base/index.ts'
+import { byteOrderMarkOf, messageOf } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 import { LineSplitter, maxLineBytes } from './lines.ts'
 import { sizeText } from './output.ts'

@@ -1,4 +1,4 @@
-import { listText, sizeText } from '../../base/index.ts'
+import { listText, sizeText } from '../../foundation/base/index.ts'
 import { exitCodes } from '../exit.ts'
 import { type Column, formatTable, printableJson, printableLines, printableTables } from './table.ts'
 

@@ -1,4 +1,4 @@
-import type { PartitionOutcome } from '../../client/index.ts'
+import type { PartitionOutcome } from '../../client/engine/index.ts'
 import { exitCodes } from '../exit.ts'
 import { note, type OutputOptions, show } from './output.ts'
 import { printable } from './table.ts'

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { fstatSync, readSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
-import { decodeTextFile } from '../../base/index.ts'
+import { decodeTextFile } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
 import { note } from './output.ts'
 

@@ -1,5 +1,5 @@
-import type { Interceptor, RequestContext, ServedApi } from '../../api/index.ts'
-import { type Deferred, deferred } from '../../base/index.ts'
+import type { Interceptor, RequestContext, ServedApi } from '../../broker/api/index.ts'
+import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import type { Turnstile } from '../turnstile.ts'
 
 /** The client ids of replica fetchers, of schema registries and of the links between brokers. */

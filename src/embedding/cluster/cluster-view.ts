@@ -1,4 +1,4 @@
-import type { NodeView } from '../../node/index.ts'
+import type { NodeView } from '../../broker/node/index.ts'
 import type { LocalCluster } from './local-cluster.ts'
 
 /** A view that follows the running broker with the newest metadata, so that a console survives the loss of any node. */

@@ -1,4 +1,10 @@
-import { type Network, NetworkError, type Socket, type SocketHandlers, type Timers } from '../../platform/index.ts'
+import {
+  type Network,
+  NetworkError,
+  type Socket,
+  type SocketHandlers,
+  type Timers,
+} from '../../foundation/platform/index.ts'
 import { Turnstile } from '../turnstile.ts'
 
 /** One link for each node and peer, with the connections that the node opens to that peer. Data sent over a cut link waits until it is healed, as with TCP. */

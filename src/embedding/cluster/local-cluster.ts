@@ -1,16 +1,16 @@
-import { deferred } from '../../base/index.ts'
-import { ConfigError, type ParsedConfig, parseConfig, type SettingValue } from '../../config/index.ts'
-import type { AlterConfigRequest, CreateTopicRequest } from '../../control-plane/index.ts'
-import { createDeclaredTopics, type RunningNode } from '../../node/index.ts'
+import { createDeclaredTopics, type RunningNode } from '../../broker/node/index.ts'
+import type { AlterConfigRequest, CreateTopicRequest } from '../../control-plane/coordination/index.ts'
+import { loadGrpcNetwork, loadNodeMessages } from '../../control-plane/rpc/index.ts'
+import { deferred } from '../../foundation/base/index.ts'
+import { ConfigError, type ParsedConfig, parseConfig, type SettingValue } from '../../foundation/config/index.ts'
 import {
   createMemoryFiles,
   createRealPlatform,
   type Platform,
   type ReservedPort,
   reservePort,
-} from '../../platform/index.ts'
-import { loadGrpcNetwork, loadNodeMessages } from '../../rpc/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
+} from '../../foundation/platform/index.ts'
+import type { Logger } from '../../foundation/telemetry/index.ts'
 import { setDeclaredGroups } from '../declared-groups.ts'
 import { createDeclaredSecurity } from '../declared-security.ts'
 import { embeddedDefaults } from '../defaults.ts'

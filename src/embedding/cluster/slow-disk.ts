@@ -1,4 +1,4 @@
-import type { FileHandle, Files, Timers } from '../../platform/index.ts'
+import type { FileHandle, Files, Timers } from '../../foundation/platform/index.ts'
 
 /** Delays the syncs of one node. Reads and writes stay fast, as they do in the page cache. */
 export class SlowDisk {

@@ -1,4 +1,3 @@
-import type { Timers } from '../../platform/index.ts'
 import {
   type CallMethod,
   type RpcChannel,
@@ -11,7 +10,8 @@ import {
   type RpcStreamHandlers,
   type RpcTarget,
   type StreamMethod,
-} from '../../rpc/index.ts'
+} from '../../control-plane/rpc/index.ts'
+import type { Timers } from '../../foundation/platform/index.ts'
 import type { Turnstile } from '../turnstile.ts'
 
 export interface SwitchedRpcOptions {

@@ -1,13 +1,13 @@
 import { isUtf8 } from 'node:buffer'
 import { inspect } from 'node:util'
-import type { AnyJson } from '../../base/index.ts'
+import type { AnyJson } from '../../foundation/base/index.ts'
 import {
   exposedHeadersOf,
   exposeHeaders,
   type KafkaRecord,
   lastHeader,
   type RecordHeader,
-} from '../../protocol/index.ts'
+} from '../../foundation/protocol/index.ts'
 import { parseValue } from './json-values.ts'
 
 /** A record that is in a topic and committed: a consumer would see it. `Value` is the type of `valueJson` and `valueDecoded`. */

@@ -1,7 +1,7 @@
-import { finalEpoch, type Interceptor, type RequestContext, replicaOf, type ServedApi } from '../../api/index.ts'
-import { partitionName } from '../../base/index.ts'
-import type { ConnectionFacts } from '../../network/index.ts'
-import { apis, type FetchRequest } from '../../protocol/index.ts'
+import { finalEpoch, type Interceptor, type RequestContext, replicaOf, type ServedApi } from '../../broker/api/index.ts'
+import { partitionName } from '../../foundation/base/index.ts'
+import type { ConnectionFacts } from '../../foundation/network/index.ts'
+import { apis, type FetchRequest } from '../../foundation/protocol/index.ts'
 
 /** One connection that has fetched. Its maps have offsets by partition name. */
 interface Consumer {

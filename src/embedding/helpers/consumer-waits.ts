@@ -1,4 +1,4 @@
-import { counted, partitionName } from '../../base/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
 import { checkInteger, timeoutOf } from './arguments.ts'
 import type { ConsumerFetches } from './consumer-fetches.ts'
 import { listed } from './errors.ts'

@@ -1,4 +1,4 @@
-import { RookeryError } from '../../base/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
 
 /** A test helper failed: a wait timed out, or its subject is missing or unreadable. The message gives the actual state. */
 export class ObservationError extends RookeryError {

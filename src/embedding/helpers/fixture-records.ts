@@ -1,6 +1,6 @@
 import { isDate } from 'node:util/types'
-import { messageOf } from '../../base/index.ts'
-import type { RecordHeader } from '../../protocol/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
+import type { RecordHeader } from '../../foundation/protocol/index.ts'
 import { checkInteger, invalid } from './arguments.ts'
 import { ObservationError } from './errors.ts'
 import { stringifyValue } from './json-values.ts'

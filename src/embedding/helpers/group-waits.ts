@@ -1,4 +1,4 @@
-import { counted, partitionName } from '../../base/index.ts'
+import { counted, partitionName } from '../../foundation/base/index.ts'
 import { checkInteger, invalid, timeoutOf } from './arguments.ts'
 import { listed } from './errors.ts'
 import type { Observation } from './observation.ts'

@@ -1,4 +1,4 @@
-import { schemasTopic } from '../../config/index.ts'
+import { schemasTopic } from '../../foundation/config/index.ts'
 import { timeoutOf } from './arguments.ts'
 import type { BrokerRecord } from './broker-record.ts'
 import type { FixtureRecord } from './fixture-records.ts'

@@ -1,7 +1,7 @@
-import { deferred, messageOf } from '../../base/index.ts'
-import { emptyImage, type MetadataImage, type PartitionImage } from '../../metadata/index.ts'
-import type { Platform } from '../../platform/index.ts'
-import type { Partition } from '../../replication/index.ts'
+import type { Partition } from '../../broker/replication/index.ts'
+import { emptyImage, type MetadataImage, type PartitionImage } from '../../control-plane/metadata/index.ts'
+import { deferred, messageOf } from '../../foundation/base/index.ts'
+import type { Platform } from '../../foundation/platform/index.ts'
 import { listed, ObservationError } from './errors.ts'
 import { HaltedError, type ObservedBroker } from './observed-broker.ts'
 

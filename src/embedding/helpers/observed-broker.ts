@@ -1,5 +1,5 @@
-import type { BrokerParts } from '../../node/index.ts'
-import type { ReplicaManager } from '../../replication/index.ts'
+import type { BrokerParts } from '../../broker/node/index.ts'
+import type { ReplicaManager } from '../../broker/replication/index.ts'
 
 /** One run of a broker, as the test helpers use it. */
 export class ObservedBroker {

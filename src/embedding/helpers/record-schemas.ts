@@ -1,5 +1,5 @@
-import { exposedHeadersOf } from '../../protocol/index.ts'
-import { createEncoder, createSchemaEngine, RecordDecoder, type RecordPart } from '../../schemas/index.ts'
+import { exposedHeadersOf } from '../../foundation/protocol/index.ts'
+import { createEncoder, createSchemaEngine, RecordDecoder, type RecordPart } from '../../foundation/schemas/index.ts'
 import { invalid } from './arguments.ts'
 import { type BrokerRecord, setDecoded } from './broker-record.ts'
 import { listed, ObservationError } from './errors.ts'

@@ -1,4 +1,4 @@
-import { counted } from '../../base/index.ts'
+import { counted } from '../../foundation/base/index.ts'
 import { checkInteger, invalid, timeoutOf } from './arguments.ts'
 import { type BrokerRecord, recordLine } from './broker-record.ts'
 import { ObservationError } from './errors.ts'

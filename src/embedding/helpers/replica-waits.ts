@@ -1,4 +1,4 @@
-import { type MetadataImage, noLeader } from '../../metadata/index.ts'
+import { type MetadataImage, noLeader } from '../../control-plane/metadata/index.ts'
 import { checkInteger, timeoutOf } from './arguments.ts'
 import { listed } from './errors.ts'
 import type { Observation } from './observation.ts'

@@ -1,5 +1,5 @@
-import type { AnyJson } from '../../base/index.ts'
-import type { GroupState, GroupType } from '../../group/index.ts'
+import type { GroupState, GroupType } from '../../broker/coordinators/group/index.ts'
+import type { AnyJson } from '../../foundation/base/index.ts'
 import type { BrokerRecord } from './broker-record.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { deserialize, serialize } from 'node:v8'
-import type { Socket } from '../../platform/index.ts'
+import type { Socket } from '../../foundation/platform/index.ts'
 import { BrokerRecord, type DecodedTexts, decodedTextsOf, setDecoded } from '../helpers/broker-record.ts'
 import type { ObservationError } from '../helpers/errors.ts'
 import type { HelperBackend } from '../helpers/test-helpers.ts'

@@ -1,5 +1,5 @@
-import { deferred } from '../../base/index.ts'
-import { createRealPlatform } from '../../platform/index.ts'
+import { deferred } from '../../foundation/base/index.ts'
+import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { invalid } from '../helpers/arguments.ts'
 import { ObservationError } from '../helpers/errors.ts'
 import { type HelperBackend, testHelpers } from '../helpers/test-helpers.ts'

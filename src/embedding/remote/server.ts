@@ -1,6 +1,6 @@
 import { timingSafeEqual } from 'node:crypto'
-import { type Deferred, deferred, messageOf } from '../../base/index.ts'
-import { createRealPlatform, type Socket } from '../../platform/index.ts'
+import { type Deferred, deferred, messageOf } from '../../foundation/base/index.ts'
+import { createRealPlatform, type Socket } from '../../foundation/platform/index.ts'
 import { BrokerRecord } from '../helpers/broker-record.ts'
 import { ObservationError } from '../helpers/errors.ts'
 import type { HelperBackend } from '../helpers/test-helpers.ts'

@@ -1,5 +1,5 @@
-import { freeBuffer } from '../../base/index.ts'
-import { type ObjectStore, ObjectStoreError, type StoredObject } from '../../platform/index.ts'
+import { freeBuffer } from '../../foundation/base/index.ts'
+import { type ObjectStore, ObjectStoreError, type StoredObject } from '../../foundation/platform/index.ts'
 import {
   ArchiveError,
   batchesOfSlice,

@@ -1,8 +1,8 @@
-import { counted, RookeryError, zeroUuid } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, UnconfirmedViewError } from '../../client/index.ts'
-import { offsetsTopic } from '../../config/index.ts'
-import { type ObjectStore, ObjectStoreError, pause } from '../../platform/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { connectionFaultText, UnconfirmedViewError } from '../../client/engine/index.ts'
+import { counted, RookeryError, zeroUuid } from '../../foundation/base/index.ts'
+import { offsetsTopic } from '../../foundation/config/index.ts'
+import { type ObjectStore, ObjectStoreError, pause } from '../../foundation/platform/index.ts'
 import type { Follower } from '../copy/index.ts'
 import {
   checkReadable,

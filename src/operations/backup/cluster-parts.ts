@@ -1,7 +1,8 @@
 /** Reads the parts of a snapshot that have no slices. */
-import { someOf } from '../../base/index.ts'
-import { listAcls } from '../../client/admin/acls/index.ts'
-import { type Cluster, listQuotas, listUsers } from '../../client/index.ts'
+
+import { listAcls } from '../../client/engine/admin/acls/index.ts'
+import { type Cluster, listQuotas, listUsers } from '../../client/engine/index.ts'
+import { someOf } from '../../foundation/base/index.ts'
 import {
   readBrokerSettingKeys,
   readGroupSettings,

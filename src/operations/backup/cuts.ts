@@ -15,7 +15,7 @@
  * At 10:01 the second snapshot is no lower bound. It may have read its ends at 10:02, after the mistake that the operator wants
  * to leave out.
  */
-import type { Offset } from '../../base/index.ts'
+import type { Offset } from '../../foundation/base/index.ts'
 import { type Archive, unlessDamaged } from './archive.ts'
 import { type Cut, DamagedObjectError, type Inventory, type Snapshot } from './format/index.ts'
 

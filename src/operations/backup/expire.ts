@@ -1,6 +1,6 @@
 /** Deletes the objects that `--keep` no longer needs. */
-import { forEachBounded } from '../../base/index.ts'
-import { ObjectStoreError } from '../../platform/index.ts'
+import { forEachBounded } from '../../foundation/base/index.ts'
+import { ObjectStoreError } from '../../foundation/platform/index.ts'
 import { type Archive, unlessDamaged } from './archive.ts'
 import { DamagedObjectError, expiredSlices, type Inventory, type Snapshot } from './format/index.ts'
 

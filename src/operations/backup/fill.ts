@@ -1,8 +1,14 @@
 /** Writes the slices of a backup to the partitions of the target. */
 
-import { forEachBounded, freeBuffer, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { BatchView } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import {
+  forEachBounded,
+  freeBuffer,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+} from '../../foundation/base/index.ts'
+import { BatchView } from '../../foundation/protocol/index.ts'
 import type { TargetLog } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes, PartitionWriter } from '../copy/index.ts'
 import type { Archive } from './archive.ts'

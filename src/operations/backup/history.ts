@@ -1,5 +1,5 @@
 /** The state that a new snapshot takes over from the earlier ones. */
-import { ObjectStoreError } from '../../platform/index.ts'
+import { ObjectStoreError } from '../../foundation/platform/index.ts'
 import { type Archive, unlessDamaged, type View } from './archive.ts'
 import { DamagedObjectError, mergeSnapshots, type Snapshot, type SnapshotName } from './format/index.ts'
 

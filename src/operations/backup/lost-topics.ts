@@ -1,7 +1,8 @@
 /** Tells a deleted topic from one that is only out of sight, and from a cluster that has lost everything. */
-import { RookeryError } from '../../base/index.ts'
-import { type Cluster, expectNoError } from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+
+import { type Cluster, expectNoError } from '../../client/engine/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import type { DescribedTopic, ListedTopic } from '../copy/index.ts'
 import { MirrorError, mirrorSettingsOf, sourceIdOf } from '../copy/index.ts'
 import { logsAtBrokers } from '../refill/index.ts'

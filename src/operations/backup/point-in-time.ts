@@ -3,8 +3,8 @@
  * the next one describes: it may have more partitions, other topics, and new generations. A snapshot does not say when such a
  * change happened, so the records' timestamps decide, and a sentence names whatever they leave open.
  */
-import { forEachBounded, type Offset, partitionName, someOf, type TopicPartition } from '../../base/index.ts'
-import { BatchView } from '../../protocol/index.ts'
+import { forEachBounded, type Offset, partitionName, someOf, type TopicPartition } from '../../foundation/base/index.ts'
+import { BatchView } from '../../foundation/protocol/index.ts'
 import { policiesOf, wholeBatchesOf } from '../copy/index.ts'
 import { type Archive, isoTime, unlessDamaged } from './archive.ts'
 import { type CutOf, cutsAt } from './cuts.ts'

@@ -1,7 +1,7 @@
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { describeLogDirs, groupByLeader } from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { describeLogDirs, groupByLeader } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
 import type { Notices, Stop } from '../copy/index.ts'
 import {
   Follower,

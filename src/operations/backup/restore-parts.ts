@@ -1,8 +1,8 @@
-import { createAcls } from '../../client/admin/acls/index.ts'
-import type { Cluster, EntityQuotas } from '../../client/index.ts'
-import { alterQuotas, listUsers, RequestRefusedError } from '../../client/index.ts'
-import type { Acl } from '../../protocol/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { createAcls } from '../../client/engine/admin/acls/index.ts'
+import type { Cluster, EntityQuotas } from '../../client/engine/index.ts'
+import { alterQuotas, listUsers, RequestRefusedError } from '../../client/engine/index.ts'
+import type { Acl } from '../../foundation/protocol/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { ownSettingsOf, readBrokerSettingKeys, readIfAllowed, setGroupSettings } from '../copy/index.ts'
 import type { Snapshot } from './format/index.ts'
 

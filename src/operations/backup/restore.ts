@@ -1,6 +1,6 @@
-import { partitionName, someOf, suggested, type TopicPartition, UsageError } from '../../base/index.ts'
-import type { Cluster, OpenTransaction } from '../../client/index.ts'
-import { isTieredTopic } from '../../config/index.ts'
+import type { Cluster, OpenTransaction } from '../../client/engine/index.ts'
+import { partitionName, someOf, suggested, type TopicPartition, UsageError } from '../../foundation/base/index.ts'
+import { isTieredTopic } from '../../foundation/config/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
 import {
   checkNoWorkers,

@@ -6,7 +6,7 @@ import {
   type StoredObject,
   type Timers,
   within,
-} from '../../platform/index.ts'
+} from '../../foundation/platform/index.ts'
 
 const retryDelaysMs = [100, 400, 1500, 4000]
 /** Above the S3 store's own limit. A directory has none, and a network file system can hang. */

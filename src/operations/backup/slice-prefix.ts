@@ -1,5 +1,5 @@
-import type { Offset } from '../../base/index.ts'
-import { BatchView, checkedMaxTimestamp } from '../../protocol/index.ts'
+import type { Offset } from '../../foundation/base/index.ts'
+import { BatchView, checkedMaxTimestamp } from '../../foundation/protocol/index.ts'
 import type { Cut, Slice } from './format/index.ts'
 
 export interface Prefix {

@@ -6,9 +6,9 @@ import {
   ownCopy,
   partitionName,
   type TopicPartition,
-} from '../../base/index.ts'
-import { ObjectStoreError } from '../../platform/index.ts'
-import { BatchView, checkBatch } from '../../protocol/index.ts'
+} from '../../foundation/base/index.ts'
+import { ObjectStoreError } from '../../foundation/platform/index.ts'
+import { BatchView, checkBatch } from '../../foundation/protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
 import {

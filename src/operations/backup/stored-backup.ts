@@ -1,7 +1,13 @@
 /** Finds a backup in a store, and the slices of each of its partitions. */
 
-import { forEachBounded, type Offset, partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
-import type { ObjectStore, Timers } from '../../platform/index.ts'
+import {
+  forEachBounded,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+  UsageError,
+} from '../../foundation/base/index.ts'
+import type { ObjectStore, Timers } from '../../foundation/platform/index.ts'
 import { selectorOf } from '../copy/index.ts'
 import { Archive, isoTime, noBackupError, unlessDamaged } from './archive.ts'
 import type { CutOf } from './cuts.ts'

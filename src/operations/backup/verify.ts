@@ -1,5 +1,5 @@
-import { forEachBounded, UsageError } from '../../base/index.ts'
-import type { Timers } from '../../platform/index.ts'
+import { forEachBounded, UsageError } from '../../foundation/base/index.ts'
+import type { Timers } from '../../foundation/platform/index.ts'
 import { selectorOf } from '../copy/index.ts'
 import { isoTime, unlessDamaged } from './archive.ts'
 import { DamagedObjectError, type Snapshot, snapshotNameOf } from './format/index.ts'

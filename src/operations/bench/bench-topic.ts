@@ -1,6 +1,6 @@
-import { messageOf, suggested } from '../../base/index.ts'
-import { type Cluster, createTopics, deleteTopics, RequestRefusedError } from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+import { type Cluster, createTopics, deleteTopics, RequestRefusedError } from '../../client/engine/index.ts'
+import { messageOf, suggested } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { BenchError, type BenchSettings, type LeaderChange } from './result.ts'
 
 export const benchTopicPrefix = 'rookery-bench-'

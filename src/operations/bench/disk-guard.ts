@@ -1,5 +1,5 @@
-import { type Cluster, deleteRecords, describeLogDirs } from '../../client/index.ts'
-import { within } from '../../platform/index.ts'
+import { type Cluster, deleteRecords, describeLogDirs } from '../../client/engine/index.ts'
+import { within } from '../../foundation/platform/index.ts'
 import type { LoadSample } from './load.ts'
 import type { BenchSettings } from './result.ts'
 

@@ -1,4 +1,4 @@
-import { createHdrHistogram } from '../../platform/index.ts'
+import { createHdrHistogram } from '../../foundation/platform/index.ts'
 import type { Percentiles } from './result.ts'
 
 /** A distribution of latencies, to the microsecond and to three digits. */

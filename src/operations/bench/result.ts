@@ -1,6 +1,6 @@
 /** The result of a run. `rookery bench --json` prints it, so its fields must stay. Rates are records per second. */
-import { RookeryError } from '../../base/index.ts'
-import type { Codec } from '../../protocol/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
+import type { Codec } from '../../foundation/protocol/index.ts'
 
 export interface BenchResult {
   readonly startedAt: string

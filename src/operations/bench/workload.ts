@@ -1,5 +1,5 @@
-import type { OutgoingRecord } from '../../client/producer/index.ts'
-import type { Random } from '../../platform/index.ts'
+import type { OutgoingRecord } from '../../client/engine/producer/index.ts'
+import type { Random } from '../../foundation/platform/index.ts'
 import type { BenchSettings } from './result.ts'
 
 /** A value begins with the record's number in 6 bytes, and the generation of its process in 2. */

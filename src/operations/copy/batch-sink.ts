@@ -1,4 +1,4 @@
-import type { Offset, TopicPartition } from '../../base/index.ts'
+import type { Offset, TopicPartition } from '../../foundation/base/index.ts'
 
 /** The records that a sink has of one partition. */
 export interface SinkPosition {

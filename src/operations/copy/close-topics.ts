@@ -1,7 +1,8 @@
 /** Takes topics that exist already away from their producers, before a restore or a refill writes to them. */
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { isMirrorKey, isUnpromotedCopy } from '../../config/index.ts'
+
+import type { Cluster } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { isMirrorKey, isUnpromotedCopy } from '../../foundation/config/index.ts'
 import { MirrorError } from './errors.ts'
 import { endOffsets } from './quiet.ts'
 import type { DescribedTopic } from './source-topics.ts'

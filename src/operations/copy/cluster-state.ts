@@ -1,7 +1,7 @@
 /** The one list of all that a cluster holds, and of what a mirror and a backup do with each kind. */
-import type { Cluster } from '../../client/index.ts'
-import { describeConfigs, isMissingApi, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { describeConfigs, isMissingApi, isPermissionFault, RequestRefusedError } from '../../client/engine/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 
 interface StateKind {
   readonly title: string

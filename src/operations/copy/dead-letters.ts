@@ -1,8 +1,8 @@
 /** A dead letter names its job by offset, and so does the record that lists retried jobs. */
 
-import type { Offset, TopicPartition } from '../../base/index.ts'
-import { deadLetterPrefix, type FetchedRecord, headerOf, retriedHeader } from '../../client/index.ts'
-import { EncodedHeaders, withHeaders, withoutHeaders } from '../../protocol/index.ts'
+import { deadLetterPrefix, type FetchedRecord, headerOf, retriedHeader } from '../../client/engine/index.ts'
+import type { Offset, TopicPartition } from '../../foundation/base/index.ts'
+import { EncodedHeaders, withHeaders, withoutHeaders } from '../../foundation/protocol/index.ts'
 import type { PositionMap } from './position-map.ts'
 
 const offsetHeader = `${deadLetterPrefix}offset`

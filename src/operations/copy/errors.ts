@@ -1,12 +1,12 @@
-import { RookeryError } from '../../base/index.ts'
 import {
   ClusterUnreachableError,
   isConnectionFault,
   RequestRefusedError,
   UnknownTopicError,
-} from '../../client/index.ts'
-import { ObjectStoreError } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { RookeryError } from '../../foundation/base/index.ts'
+import { ObjectStoreError } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 
 /** A mirror cannot do what was asked. The message names the cause and the way out. */
 export class MirrorError extends RookeryError {

@@ -1,5 +1,5 @@
-import type { Offset } from '../../base/index.ts'
-import type { RawPartition, RawPosition } from '../../client/index.ts'
+import type { RawPartition, RawPosition } from '../../client/engine/index.ts'
+import type { Offset } from '../../foundation/base/index.ts'
 import type { Chunk } from './batch-sink.ts'
 import { noBytes, wholeBatchesOf } from './raw-fetch.ts'
 import type { FollowedTopic, FollowedTopicPartition, ResumePoint, Stop } from './resume-point.ts'

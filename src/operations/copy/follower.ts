@@ -1,8 +1,14 @@
-import { freeBuffer, type Offset, partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, fetchRaw, type RawPartition, RequestRefusedError } from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { connectionFaultText, fetchRaw, type RawPartition, RequestRefusedError } from '../../client/engine/index.ts'
+import {
+  freeBuffer,
+  type Offset,
+  partitionName,
+  RookeryError,
+  type TopicPartition,
+} from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'

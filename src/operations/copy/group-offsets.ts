@@ -1,5 +1,5 @@
 /** The committed offsets of groups, with their metadata. */
-import { forEachBounded } from '../../base/index.ts'
+
 import {
   type Cluster,
   type Commit,
@@ -11,9 +11,10 @@ import {
   noFence,
   RequestRefusedError,
   type WriteFence,
-} from '../../client/index.ts'
-import { offsetsTopic } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { forEachBounded } from '../../foundation/base/index.ts'
+import { offsetsTopic } from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { PositionMap } from './position-map.ts'
 
 export interface GroupCommits {

@@ -1,8 +1,9 @@
 /** The settings that groups have for themselves. A group may have them before it exists. */
-import { forEachBounded } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { alterConfigs, describeConfigs, groupsWithConfigs, isPermissionFault } from '../../client/index.ts'
-import { apis } from '../../protocol/index.ts'
+
+import type { Cluster } from '../../client/engine/index.ts'
+import { alterConfigs, describeConfigs, groupsWithConfigs, isPermissionFault } from '../../client/engine/index.ts'
+import { forEachBounded } from '../../foundation/base/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { readIfAllowed } from './cluster-state.ts'
 import { isTransient } from './errors.ts'
 import { type GroupReading, listAllGroups } from './group-offsets.ts'

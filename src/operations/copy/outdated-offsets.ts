@@ -3,7 +3,7 @@
  * that the group would skip new records. It may also name a leader epoch, while the copied records have a newer one, so that
  * a consumer would take the log for truncated.
  */
-import { type Offset, partitionName } from '../../base/index.ts'
+
 import {
   type Cluster,
   type Commit,
@@ -12,8 +12,9 @@ import {
   earliest,
   fetchCommitted,
   listOffsets,
-} from '../../client/index.ts'
-import { BatchView } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { type Offset, partitionName } from '../../foundation/base/index.ts'
+import { BatchView } from '../../foundation/protocol/index.ts'
 import { MirrorError } from './errors.ts'
 import { forEachGroup } from './group-offsets.ts'
 import { batchAt } from './raw-fetch.ts'

@@ -1,4 +1,4 @@
-import type { Offset, TopicPartition } from '../../base/index.ts'
+import type { Offset, TopicPartition } from '../../foundation/base/index.ts'
 
 /** Consecutive offsets. Both ends are included. */
 export interface OffsetRange {

@@ -1,6 +1,6 @@
-import { type Cluster, describeTopicSettings, expectNoError, type WriteFence } from '../../client/index.ts'
-import { isPastMirrorState, mirrorTopicKeys } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { type Cluster, describeTopicSettings, expectNoError, type WriteFence } from '../../client/engine/index.ts'
+import { isPastMirrorState, mirrorTopicKeys } from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 
 /** The writes of one round share a check. */
 const checkedForMs = 1000

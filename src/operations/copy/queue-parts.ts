@@ -1,6 +1,6 @@
 /** A queue may have three topics: its own, a schedule topic and a dead-letter topic. A selection by name can miss two of them. */
-import { type Cluster, deadLetterTopicKey } from '../../client/index.ts'
-import { scheduleTargetOf } from '../../config/index.ts'
+import { type Cluster, deadLetterTopicKey } from '../../client/engine/index.ts'
+import { scheduleTargetOf } from '../../foundation/config/index.ts'
 import { type GroupSettings, ownSettingsOf } from './group-settings.ts'
 import type { SavedGroups } from './saved-groups.ts'
 import { readShareGroups } from './share-groups.ts'

@@ -1,7 +1,7 @@
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, latest, probeOffsets } from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { connectionFaultText, latest, probeOffsets } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
 import { isTransient } from './errors.ts'
 
 /** A producer that is still running usually writes within this time. */

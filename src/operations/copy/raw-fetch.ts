@@ -1,8 +1,9 @@
 /** Fetched batches that are copied as they are. */
-import { type Offset, partitionName } from '../../base/index.ts'
-import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, fetchRaw, type RawPosition, RequestRefusedError } from '../../client/index.ts'
-import { apis, BatchView, checkBatchShape, ErrorCode } from '../../protocol/index.ts'
+
+import type { BrokerConnection, Cluster } from '../../client/engine/index.ts'
+import { expectNoError, fetchRaw, type RawPosition, RequestRefusedError } from '../../client/engine/index.ts'
+import { type Offset, partitionName } from '../../foundation/base/index.ts'
+import { apis, BatchView, checkBatchShape, ErrorCode } from '../../foundation/protocol/index.ts'
 
 const earliestLocalVersion = 8
 

@@ -1,6 +1,6 @@
 /** Decides where a copy of a partition goes on, and whether it may. */
-import { forEachBounded, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+
+import type { Cluster } from '../../client/engine/index.ts'
 import {
   earliest,
   latest,
@@ -8,7 +8,14 @@ import {
   probeOffsets,
   RequestRefusedError,
   UnknownTopicError,
-} from '../../client/index.ts'
+} from '../../client/engine/index.ts'
+import {
+  forEachBounded,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+  type Uuid,
+} from '../../foundation/base/index.ts'
 import {
   apis,
   BatchView,
@@ -17,7 +24,7 @@ import {
   maxConsumedBatchBytes,
   openRecordBytes,
   readRecords,
-} from '../../protocol/index.ts'
+} from '../../foundation/protocol/index.ts'
 import type { BatchSink, SinkPosition } from './batch-sink.ts'
 import { batchAt } from './raw-fetch.ts'
 

@@ -1,6 +1,7 @@
 /** Gives the target the groups that a backup or a former cluster's logs have. */
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster, Commit } from '../../client/index.ts'
+
+import type { Cluster, Commit } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { MirrorError } from './errors.ts'
 import { type CopiedGroups, GroupCopier, joinGroups } from './group-offsets.ts'
 import { sameOffsets } from './position-map.ts'

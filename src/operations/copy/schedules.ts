@@ -1,10 +1,10 @@
 /** Schedule topics in a copy. Two clusters must never deliver the same record. */
 
-import { isTrue, suggested } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { alterTopicSettings, expectNoError, RequestRefusedError } from '../../client/index.ts'
-import { scheduleTargetOf } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { alterTopicSettings, expectNoError, RequestRefusedError } from '../../client/engine/index.ts'
+import { isTrue, suggested } from '../../foundation/base/index.ts'
+import { scheduleTargetOf } from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import type { DescribedTopic } from './source-topics.ts'
 import { mirrorKeys, setTopicSettings } from './target-topics.ts'

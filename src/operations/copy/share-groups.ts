@@ -1,5 +1,5 @@
 /** The progress of share groups. */
-import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+
 import {
   alterShareOffsets,
   type Cluster,
@@ -8,8 +8,9 @@ import {
   noFence,
   RequestRefusedError,
   type WriteFence,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
 import type { PositionMap } from './position-map.ts'
 import { acknowledged, type RecordStates, ShareStates } from './share-states.ts'

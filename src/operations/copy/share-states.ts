@@ -1,7 +1,7 @@
-import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
-import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, isPermissionFault, noFence, type WriteFence } from '../../client/index.ts'
-import { apis, coordinatorKeyTypes, ErrorCode, isStorable } from '../../protocol/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/engine/index.ts'
+import { expectNoError, isPermissionFault, noFence, type WriteFence } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../foundation/base/index.ts'
+import { apis, coordinatorKeyTypes, ErrorCode, isStorable } from '../../foundation/protocol/index.ts'
 
 /** The state of consecutive records in a share group, with Kafka's numbers. Both ends are included. */
 export interface RecordStates {

@@ -1,15 +1,16 @@
 /** The topics of a source, and the settings that their copies get. */
-import type { Uuid } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { describeTopicSettings, expectNoError, RequestRefusedError, topicMatcher } from '../../client/index.ts'
+
+import type { Cluster } from '../../client/engine/index.ts'
+import { describeTopicSettings, expectNoError, RequestRefusedError, topicMatcher } from '../../client/engine/index.ts'
+import type { Uuid } from '../../foundation/base/index.ts'
 import {
   isFinishedCopy,
   isInternalTopic,
   mirrorTopicKeys,
   topicStateKeys,
   validateTopicOverrides,
-} from '../../config/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+} from '../../foundation/config/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { benchTopicPrefix, isBenchTopic } from '../bench/bench-topic.ts'
 import { MirrorError } from './errors.ts'
 

@@ -1,5 +1,4 @@
-import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { BrokerConnection, Cluster } from '../../client/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/engine/index.ts'
 import {
   ClusterUnreachableError,
   connectionFaultText,
@@ -13,8 +12,16 @@ import {
   RequestRefusedError,
   UnknownTopicError,
   type WriteFence,
-} from '../../client/index.ts'
-import { apis, BatchView, batchHeaderBytes, buildBatch, buildControlBatch, ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import {
+  apis,
+  BatchView,
+  batchHeaderBytes,
+  buildBatch,
+  buildControlBatch,
+  ErrorCode,
+} from '../../foundation/protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { batchAt, noBytes } from './raw-fetch.ts'

@@ -1,7 +1,6 @@
 /** The copies of topics in the target, and their `mirror.*` settings. */
 
-import { assert, type Offset, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
 import {
   alterTopicSettings,
   createPartitions,
@@ -12,10 +11,11 @@ import {
   RequestRefusedError,
   type TopicResult,
   type WriteFence,
-} from '../../client/index.ts'
-import { isFinishedCopy, type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
-import { metadataVersion } from '../../metadata/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { metadataVersion } from '../../control-plane/metadata/index.ts'
+import { assert, type Offset, type TopicPartition } from '../../foundation/base/index.ts'
+import { isFinishedCopy, type MirrorState, mirrorTopicKeys } from '../../foundation/config/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { MirrorError } from './errors.ts'
 import { promotionFence } from './promotion-fence.ts'
 import { type DescribedTopic, describeTopics } from './source-topics.ts'

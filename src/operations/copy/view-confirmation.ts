@@ -1,5 +1,5 @@
-import { askQuorum, type Cluster, clientSoftware, type UnconfirmedViewError } from '../../client/index.ts'
-import { apis } from '../../protocol/index.ts'
+import { askQuorum, type Cluster, clientSoftware, type UnconfirmedViewError } from '../../client/engine/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import { isTransient } from './errors.ts'
 
 const quorumTimeoutMs = 2000

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../base/index.ts'
+import type { TopicPartition } from '../../foundation/base/index.ts'
 import type { Stop } from '../copy/index.ts'
 
 /** The way out for a partition that has stopped. */

@@ -1,5 +1,6 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
 
+import { type Cluster, commitOffsets } from '../../client/engine/index.ts'
 import {
   counted,
   forEachBounded,
@@ -7,10 +8,9 @@ import {
   partitionName,
   suggested,
   type TopicPartition,
-} from '../../base/index.ts'
-import { type Cluster, commitOffsets } from '../../client/index.ts'
-import { schemasTopic } from '../../config/index.ts'
-import { apis } from '../../protocol/index.ts'
+} from '../../foundation/base/index.ts'
+import { schemasTopic } from '../../foundation/config/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import {
   describeTopics,
   endOffsets,

@@ -1,10 +1,10 @@
 /** The check before a move. It sends only requests that read. */
 
-import { forEachBounded, isTrue, listText, nameText } from '../../base/index.ts'
-import { type Cluster, describeConfigs, listFeatures } from '../../client/index.ts'
-import { type AnyKey, brokerKeys, groupKeys } from '../../config/index.ts'
-import { metadataVersion } from '../../metadata/index.ts'
-import { type Acl, aclCodes, apis, ErrorCode } from '../../protocol/index.ts'
+import { type Cluster, describeConfigs, listFeatures } from '../../client/engine/index.ts'
+import { metadataVersion } from '../../control-plane/metadata/index.ts'
+import { forEachBounded, isTrue, listText, nameText } from '../../foundation/base/index.ts'
+import { type AnyKey, brokerKeys, groupKeys } from '../../foundation/config/index.ts'
+import { type Acl, aclCodes, apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import {
   copySelectorOf,
   isScheduleTopic,

@@ -3,7 +3,6 @@
  * that applies the topic's declared settings removes those, and the target's defaults then count.
  */
 
-import { counted, someOf, suggested } from '../../base/index.ts'
 import {
   alterConfigs,
   type Cluster,
@@ -11,9 +10,16 @@ import {
   describeLogDirs,
   RequestRefusedError,
   readBrokerSettings,
-} from '../../client/index.ts'
-import { type AnyKey, brokerSynonymsOf, isInternalTopic, isSchemaStore, topicKeys } from '../../config/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { counted, someOf, suggested } from '../../foundation/base/index.ts'
+import {
+  type AnyKey,
+  brokerSynonymsOf,
+  isInternalTopic,
+  isSchemaStore,
+  topicKeys,
+} from '../../foundation/config/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { copySelectorOf, describeTopics, inheritedKeys, MirrorError, policiesOf, readIfAllowed } from '../copy/index.ts'
 import { type Finding, warning } from './finding.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'

@@ -1,7 +1,7 @@
-import { type ParsedTime, scheduleHeaders, statedDueTime } from '../../base/index.ts'
-import { type FetchedRecord, headerOf } from '../../client/index.ts'
-import { Repeats } from '../../cron/index.ts'
-import { withHeaders, withoutHeaders } from '../../protocol/index.ts'
+import { type FetchedRecord, headerOf } from '../../client/engine/index.ts'
+import { type ParsedTime, scheduleHeaders, statedDueTime } from '../../foundation/base/index.ts'
+import { Repeats } from '../../foundation/cron/index.ts'
+import { withHeaders, withoutHeaders } from '../../foundation/protocol/index.ts'
 
 const { at, after, repeat, zone } = scheduleHeaders
 const repeats = new Repeats()

@@ -1,5 +1,5 @@
-import { isMissingApi, isPermissionFault } from '../../client/index.ts'
-import { CorruptBatchError } from '../../protocol/index.ts'
+import { isMissingApi, isPermissionFault } from '../../client/engine/index.ts'
+import { CorruptBatchError } from '../../foundation/protocol/index.ts'
 import { MirrorError } from '../copy/index.ts'
 
 /** Something that does not move, or that behaves otherwise after a move. The texts have no final full stop. */

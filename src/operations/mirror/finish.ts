@@ -2,6 +2,8 @@
  * Ends a move: there is no way back, and other tools no longer see the topics' `mirror.*` settings. The settings stay,
  * because a recovery needs them to know that gaps are legal, and a restarted mirror to leave the topics alone.
  */
+
+import type { Cluster } from '../../client/engine/index.ts'
 import {
   counted,
   forEachBounded,
@@ -10,9 +12,8 @@ import {
   partitionName,
   suggested,
   type TopicPartition,
-} from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { refillSourceOf, schemasTopic } from '../../config/index.ts'
+} from '../../foundation/base/index.ts'
+import { refillSourceOf, schemasTopic } from '../../foundation/config/index.ts'
 import {
   checkReadable,
   copySelectorOf,

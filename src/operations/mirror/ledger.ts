@@ -15,8 +15,8 @@
  * must check the topics of `claimantsOf` before it removes anything.
  */
 import { createHash } from 'node:crypto'
-import type { Cluster } from '../../client/index.ts'
-import { copiedLetters as letters, sourceDeletedEntry } from '../../config/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { copiedLetters as letters, sourceDeletedEntry } from '../../foundation/config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import { isOfTopic, mirrorKeys, promotionFence, setTopicSettings } from '../copy/index.ts'
 

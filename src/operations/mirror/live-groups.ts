@@ -1,13 +1,13 @@
-import { forEachBounded, nameText } from '../../base/index.ts'
 import {
   type Cluster,
   describeMembership,
   expectNoError,
   type GroupListing,
   isPermissionFault,
-} from '../../client/index.ts'
-import { schemasTopic } from '../../config/index.ts'
-import { apis, ConsumerProtocolSubscription, decodeVersioned } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { forEachBounded, nameText } from '../../foundation/base/index.ts'
+import { schemasTopic } from '../../foundation/config/index.ts'
+import { apis, ConsumerProtocolSubscription, decodeVersioned } from '../../foundation/protocol/index.ts'
 import { copySelectorOf, describeTopics, isActive, listAllGroups, readGroups, readShareGroups } from '../copy/index.ts'
 import { type ConnectStatus, readConnectStatus, toolTopicsOf } from './tool-topics.ts'
 

@@ -1,5 +1,5 @@
 /** Finds copies whose `mirror.*` settings another tool has deleted, and works out those settings from the records. */
-import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../base/index.ts'
+import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../foundation/base/index.ts'
 import { hasSameContent, mirrorKeys, topicPartitionsOf } from '../copy/index.ts'
 import { type Finding, problem, unlessDenied, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'

@@ -1,10 +1,10 @@
-import { messageOf, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, RequestRefusedError, type WriteFence } from '../../client/index.ts'
-import { topicStateKeys } from '../../config/index.ts'
-import { metadataVersion } from '../../metadata/index.ts'
-import { pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { connectionFaultText, RequestRefusedError, type WriteFence } from '../../client/engine/index.ts'
+import { metadataVersion } from '../../control-plane/metadata/index.ts'
+import { messageOf, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { topicStateKeys } from '../../foundation/config/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
 import {
   checkReadable,

@@ -1,7 +1,7 @@
-import type { Offset, TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { expectNoError, isPermissionFault, type WriteFence } from '../../client/index.ts'
-import { apis } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { expectNoError, isPermissionFault, type WriteFence } from '../../client/engine/index.ts'
+import type { Offset, TopicPartition } from '../../foundation/base/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import type { Notices } from '../copy/index.ts'
 import {
   type CopiedGroups,

@@ -1,8 +1,14 @@
 import { hash } from 'node:crypto'
-import { isTrue, type Offset, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
-import { appendIfEndsAt, type FetchedRecord, headerOf, type TopicWriter } from '../../client/index.ts'
-import { isSchemaStore, schemasTopic } from '../../config/index.ts'
-import { buildBatch } from '../../protocol/index.ts'
+import { appendIfEndsAt, type FetchedRecord, headerOf, type TopicWriter } from '../../client/engine/index.ts'
+import {
+  isTrue,
+  type Offset,
+  partitionName,
+  scheduleHeaders,
+  type TopicPartition,
+} from '../../foundation/base/index.ts'
+import { isSchemaStore, schemasTopic } from '../../foundation/config/index.ts'
+import { buildBatch } from '../../foundation/protocol/index.ts'
 import {
   type DescribedTopic,
   hasSameContent,

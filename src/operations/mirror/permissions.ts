@@ -1,10 +1,10 @@
 /** ACLs, quotas and users of a source. Only what a mirror has made in the target is ever removed there. */
 
-import { nameText } from '../../base/index.ts'
-import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
-import { aclCovers } from '../../protocol/index.ts'
+import { createAcls, deleteAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { alterQuotas, listQuotas, listUsers } from '../../client/engine/index.ts'
+import { nameText } from '../../foundation/base/index.ts'
+import { aclCovers } from '../../foundation/protocol/index.ts'
 import {
   clusterState,
   describeTopics,

@@ -1,7 +1,7 @@
 /** Compares the topics of source and target. It changes nothing. */
 
-import { zeroUuid } from '../../base/index.ts'
-import { type Cluster, describeTopicSettings } from '../../client/index.ts'
+import { type Cluster, describeTopicSettings } from '../../client/engine/index.ts'
+import { zeroUuid } from '../../foundation/base/index.ts'
 import type { FollowedTopic } from '../copy/index.ts'
 import {
   type DescribedTopic,

@@ -19,11 +19,11 @@
  * as they are.
  */
 
-import { suggested } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { RequestRefusedError, UnknownTopicError } from '../../client/engine/index.ts'
+import { suggested } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
 import {
   activeShareGroups,

@@ -1,6 +1,5 @@
 /** Reads and produces single records, where batches cannot be copied with their offsets. */
 
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   batchesOf,
   type Cluster,
@@ -12,8 +11,9 @@ import {
   RequestRefusedError,
   slicesOf,
   TopicWriter,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes } from '../copy/index.ts'
 

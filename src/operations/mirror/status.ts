@@ -1,7 +1,7 @@
-import { counted, type Offset, partitionName } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText } from '../../client/index.ts'
-import { isFinishedCopy } from '../../config/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { connectionFaultText } from '../../client/engine/index.ts'
+import { counted, type Offset, partitionName } from '../../foundation/base/index.ts'
+import { isFinishedCopy } from '../../foundation/config/index.ts'
 import {
   checkReadable,
   copySelectorOf,

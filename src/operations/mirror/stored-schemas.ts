@@ -1,9 +1,10 @@
 /** Findings about the schemas that the source's registry has stored. */
-import { nameText, someOf } from '../../base/index.ts'
-import { type Cluster, readBrokerSettings } from '../../client/index.ts'
-import { isSchemaStore, schemasTopic } from '../../config/index.ts'
-import { createSchemaEngine } from '../../schemas/index.ts'
-import { SchemaState } from '../../schemas/topic/index.ts'
+
+import { type Cluster, readBrokerSettings } from '../../client/engine/index.ts'
+import { nameText, someOf } from '../../foundation/base/index.ts'
+import { isSchemaStore, schemasTopic } from '../../foundation/config/index.ts'
+import { createSchemaEngine } from '../../foundation/schemas/index.ts'
+import { SchemaState } from '../../foundation/schemas/topic/index.ts'
 import { type Finding, problem, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 import { rangesIn, recordsIn } from './record-ranges.ts'

@@ -1,8 +1,9 @@
 /** The findings that `mirror check` and `mirror status` share. It only reads. */
-import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../base/index.ts'
-import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/index.ts'
-import { isTieredTopic } from '../../config/index.ts'
-import { apis } from '../../protocol/index.ts'
+
+import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/engine/index.ts'
+import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../foundation/base/index.ts'
+import { isTieredTopic } from '../../foundation/config/index.ts'
+import { apis } from '../../foundation/protocol/index.ts'
 import {
   describeTopics,
   isScheduleTopic,

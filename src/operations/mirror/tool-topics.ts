@@ -1,7 +1,8 @@
 /** Recognizes the topics in which Kafka Connect and schema registries keep their state. Users choose those topics' names. */
-import { forEachBounded } from '../../base/index.ts'
-import { type Cluster, isPermissionFault } from '../../client/index.ts'
-import { CorruptBatchError } from '../../protocol/index.ts'
+
+import { type Cluster, isPermissionFault } from '../../client/engine/index.ts'
+import { forEachBounded } from '../../foundation/base/index.ts'
+import { CorruptBatchError } from '../../foundation/protocol/index.ts'
 import { type DescribedTopic, policiesOf, topicPartitionsOf } from '../copy/index.ts'
 import { firstRecordIn, maxConcurrentPartitions, rangesIn, recordsIn } from './record-ranges.ts'
 

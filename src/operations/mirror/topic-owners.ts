@@ -2,9 +2,10 @@
  * Unless the brokers have `mirror.settings.protected`, the owner of a topic can write its `mirror.*` settings, and a mirror command acts on them with its own user's rights.
  * These checks keep an owner from reaching further that way. Brokers guard the entries for ACLs and quotas themselves.
  */
-import { nameText } from '../../base/index.ts'
-import { type Cluster, isMissingApi, isPermissionFault } from '../../client/index.ts'
-import type { Acl } from '../../protocol/index.ts'
+
+import { type Cluster, isMissingApi, isPermissionFault } from '../../client/engine/index.ts'
+import { nameText } from '../../foundation/base/index.ts'
+import type { Acl } from '../../foundation/protocol/index.ts'
 import { Grants, uncheckedText } from '../writers/index.ts'
 import { type Finding, namesText, problem, warning } from './finding.ts'
 import { sharedHistories } from './lost-state.ts'

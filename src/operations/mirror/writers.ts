@@ -1,6 +1,7 @@
 /** Findings about the programs that write to the source, and that are easily forgotten. */
-import { someOf } from '../../base/index.ts'
-import { type Cluster, describeProducers } from '../../client/index.ts'
+
+import { type Cluster, describeProducers } from '../../client/engine/index.ts'
+import { someOf } from '../../foundation/base/index.ts'
 import { topicPartitionsOf } from '../copy/index.ts'
 import { type Finding, namesText, unlessDenied, warning } from './finding.ts'
 import { groupTitleOf, LiveGroups } from './live-groups.ts'

@@ -1,5 +1,4 @@
-import { chunksOf, UsageError } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
 import {
   alterRates,
   alterTopicSettings,
@@ -16,8 +15,9 @@ import {
   throttleOf,
   topicsPerRequest,
   UnknownBrokerError,
-} from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { chunksOf, UsageError } from '../../foundation/base/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { Move } from './move-plan.ts'
 
 const listKeys = [leaderReplicasKey, followerReplicasKey]

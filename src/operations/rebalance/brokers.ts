@@ -1,5 +1,4 @@
-import { addressText } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
 import {
   askQuorum,
   describeConfigs,
@@ -8,8 +7,9 @@ import {
   registeredBrokers,
   sizesForListing,
   totalBytes,
-} from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { addressText } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { hasNoDisk } from './cluster-layout.ts'
 
 export interface BrokerListing {

@@ -1,5 +1,4 @@
-import { partitionName } from '../../base/index.ts'
-import type { Cluster, TopicMetadata } from '../../client/index.ts'
+import type { Cluster, TopicMetadata } from '../../client/engine/index.ts'
 import {
   askQuorum,
   clientSoftware,
@@ -11,8 +10,9 @@ import {
   RequestRefusedError,
   registeredBrokers,
   replicaSizes,
-} from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+} from '../../client/engine/index.ts'
+import { partitionName } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import type { PlanBroker } from './planner/reassignment-plan.ts'
 
 /** A partition that is being reassigned has its target in `replicas`. */

@@ -1,5 +1,5 @@
-import { partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Placement } from '../../client/index.ts'
+import type { Placement } from '../../client/engine/index.ts'
+import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import type { ClusterLayout, PartitionLayout } from './cluster-layout.ts'
 import { type PlanBroker, planReassignments } from './planner/reassignment-plan.ts'
 

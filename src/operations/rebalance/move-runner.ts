@@ -1,8 +1,8 @@
-import { chunksOf, partitionName, RookeryError } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { alterReassignments, copiedBytes, electLeaders, listReassignments } from '../../client/index.ts'
-import { pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { alterReassignments, copiedBytes, electLeaders, listReassignments } from '../../client/engine/index.ts'
+import { chunksOf, partitionName, RookeryError } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { BatchThrottle, splitForThrottle } from './batch-throttle.ts'
 import { addedReplicas, changesReplicas, type Move } from './move-plan.ts'
 

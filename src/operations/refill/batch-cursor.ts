@@ -1,5 +1,5 @@
-import type { Offset } from '../../base/index.ts'
-import { BatchView, batchHeaderBytes, checkBatch } from '../../protocol/index.ts'
+import type { Offset } from '../../foundation/base/index.ts'
+import { BatchView, batchHeaderBytes, checkBatch } from '../../foundation/protocol/index.ts'
 
 /** A file or an object with whole batches. */
 export interface Segment {

@@ -1,5 +1,5 @@
-import { forEachBounded, type Offset, suggested } from '../../base/index.ts'
-import type { StoredLog } from '../../log/index.ts'
+import { forEachBounded, type Offset, suggested } from '../../foundation/base/index.ts'
+import type { StoredLog } from '../../storage/log/index.ts'
 import { type Batch, BatchCursor, batchesOf, type Segment } from './batch-cursor.ts'
 import { type FoundLog, locationOf } from './found-logs.ts'
 

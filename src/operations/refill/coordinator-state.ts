@@ -2,9 +2,10 @@
  * Reads what the coordinators knew of the former topics. That is in the set-aside directories of the internal topics, or still in
  * the cluster's own: after older metadata they live on, with the id of a topic that the metadata has lost.
  */
-import { partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
-import { type Cluster, earliest, expectNoError, isPermissionFault, listOffsets } from '../../client/index.ts'
-import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../config/index.ts'
+
+import { type Cluster, earliest, expectNoError, isPermissionFault, listOffsets } from '../../client/engine/index.ts'
+import { partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../foundation/base/index.ts'
+import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../foundation/config/index.ts'
 import {
   BatchView,
   decodeRecordKey,
@@ -22,7 +23,7 @@ import {
   ShareSnapshotValue,
   TransactionLogKey,
   TransactionLogValue,
-} from '../../protocol/index.ts'
+} from '../../foundation/protocol/index.ts'
 import type { SavedGroups } from '../copy/index.ts'
 import { endOffsets, listAllGroups, recordsAt, topicPartitionsOf, wholeBatchesOf } from '../copy/index.ts'
 import { bestReplicasOf, type Loss } from './best-replica.ts'

@@ -2,8 +2,8 @@
  * Copies in `cut-records/`. Each is only the end of a log, and its partition has usually gone on with other records at the same
  * offsets. So a copy is never mixed with whole logs.
  */
-import { counted, suggested } from '../../base/index.ts'
-import { isInternalTopic } from '../../config/index.ts'
+import { counted, suggested } from '../../foundation/base/index.ts'
+import { isInternalTopic } from '../../foundation/config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import type { FoundLog } from './found-logs.ts'
 

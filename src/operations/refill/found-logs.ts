@@ -1,5 +1,4 @@
 import { basename, relative, sep } from 'node:path'
-import { UsageError, zeroUuid } from '../../base/index.ts'
 import {
   type BrokerConnection,
   type Cluster,
@@ -7,11 +6,18 @@ import {
   expectNoError,
   isConnectionFault,
   registeredBrokers,
-} from '../../client/index.ts'
-import { cutRecordsFolder, discardSetAside, isStrayName, openStoredLogs, type ReadableLog } from '../../log/index.ts'
-import type { Platform } from '../../platform/index.ts'
-import { apis, ownApis } from '../../protocol/index.ts'
-import { silentLogger } from '../../telemetry/index.ts'
+} from '../../client/engine/index.ts'
+import { UsageError, zeroUuid } from '../../foundation/base/index.ts'
+import type { Platform } from '../../foundation/platform/index.ts'
+import { apis, ownApis } from '../../foundation/protocol/index.ts'
+import { silentLogger } from '../../foundation/telemetry/index.ts'
+import {
+  cutRecordsFolder,
+  discardSetAside,
+  isStrayName,
+  openStoredLogs,
+  type ReadableLog,
+} from '../../storage/log/index.ts'
 import { MirrorError } from '../copy/index.ts'
 
 /** A partition directory on a broker, or on this machine. */

@@ -1,3 +1,4 @@
+import { type Cluster, openTransactions } from '../../client/engine/index.ts'
 import {
   isUuid,
   listText,
@@ -7,11 +8,10 @@ import {
   type TopicPartition,
   UsageError,
   type Uuid,
-} from '../../base/index.ts'
-import { type Cluster, openTransactions } from '../../client/index.ts'
-import { isInternalTopic, refillSourceOf } from '../../config/index.ts'
-import type { ObjectStore } from '../../platform/index.ts'
-import { BatchView } from '../../protocol/index.ts'
+} from '../../foundation/base/index.ts'
+import { isInternalTopic, refillSourceOf } from '../../foundation/config/index.ts'
+import type { ObjectStore } from '../../foundation/platform/index.ts'
+import { BatchView } from '../../foundation/protocol/index.ts'
 import type { SavedGroups } from '../copy/index.ts'
 import {
   batchAt,

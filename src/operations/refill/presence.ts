@@ -3,9 +3,9 @@
  * after a rescue, a restore or an unclean election, other records can have the same offsets, and even the same leader epochs.
  */
 import { hash } from 'node:crypto'
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
-import { refillSourceOf } from '../../config/index.ts'
+import type { Cluster } from '../../client/engine/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { refillSourceOf } from '../../foundation/config/index.ts'
 import {
   BatchView,
   type KafkaRecord,
@@ -13,7 +13,7 @@ import {
   openRecordBytes,
   readMarker,
   readRecords,
-} from '../../protocol/index.ts'
+} from '../../foundation/protocol/index.ts'
 import {
   type DescribedTopic,
   hasSameContent,

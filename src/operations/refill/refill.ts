@@ -1,9 +1,9 @@
-import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import { type Cluster, type OpenTransaction, openTransactions } from '../../client/index.ts'
-import { refillSourceText, schemaStoreSettings, schemasTopic } from '../../config/index.ts'
-import { firstCopiedProducerId } from '../../log/index.ts'
-import { metadataVersion } from '../../metadata/index.ts'
-import { BatchView } from '../../protocol/index.ts'
+import { type Cluster, type OpenTransaction, openTransactions } from '../../client/engine/index.ts'
+import { metadataVersion } from '../../control-plane/metadata/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { refillSourceText, schemaStoreSettings, schemasTopic } from '../../foundation/config/index.ts'
+import { BatchView } from '../../foundation/protocol/index.ts'
+import { firstCopiedProducerId } from '../../storage/log/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
 import {
   checkNoWorkers,

@@ -1,6 +1,6 @@
 /** The slices that the former cluster has uploaded for a tiered partition. */
-import type { ObjectStore } from '../../platform/index.ts'
-import { decodeFooter, type SliceName, sliceNameOf } from '../../tiered/slices/index.ts'
+import type { ObjectStore } from '../../foundation/platform/index.ts'
+import { decodeFooter, type SliceName, sliceNameOf } from '../../storage/tiered/slices/index.ts'
 import type { Segment } from './batch-cursor.ts'
 import type { BestReplica } from './best-replica.ts'
 

@@ -1,7 +1,7 @@
-import { isTrue } from '../../base/index.ts'
-import { listAcls } from '../../client/admin/acls/index.ts'
-import { type Cluster, isPermissionFault, RequestRefusedError, readBrokerSettings } from '../../client/index.ts'
-import { type Acl, aclCovers, ErrorCode } from '../../protocol/index.ts'
+import { listAcls } from '../../client/engine/admin/acls/index.ts'
+import { type Cluster, isPermissionFault, RequestRefusedError, readBrokerSettings } from '../../client/engine/index.ts'
+import { isTrue } from '../../foundation/base/index.ts'
+import { type Acl, aclCovers, ErrorCode } from '../../foundation/protocol/index.ts'
 
 export const everyone = 'User:*'
 

@@ -3,10 +3,10 @@
  * change something else.
  */
 
-import { isLegalTopicName, nameText, someOf } from '../../base/index.ts'
-import { type Cluster, describeTopicSettings, type FailedJob, type LetterCheck } from '../../client/index.ts'
-import { scheduleTargetOf } from '../../config/index.ts'
-import type { Acl } from '../../protocol/index.ts'
+import { type Cluster, describeTopicSettings, type FailedJob, type LetterCheck } from '../../client/engine/index.ts'
+import { isLegalTopicName, nameText, someOf } from '../../foundation/base/index.ts'
+import { scheduleTargetOf } from '../../foundation/config/index.ts'
+import type { Acl } from '../../foundation/protocol/index.ts'
 import { everyone, Grants } from './grants.ts'
 
 export { Grants }

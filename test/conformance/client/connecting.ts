@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { setPassword } from '../../../src/client/index.ts'
+import { setPassword } from '../../../src/client/engine/index.ts'
 import { until } from '../../support/condition.ts'
 import { loginLifetimeMs, type Stage } from './stage.ts'
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { expect, test } from 'vitest'
-import { createPartitions } from '../../../src/client/index.ts'
+import { createPartitions } from '../../../src/client/engine/index.ts'
 import type { NewRecord } from '../../../src/client.ts'
 import { numbers, outcomeOf } from '../../support/clients/send-outcomes.ts'
 import { turn, until } from '../../support/condition.ts'

@@ -1,10 +1,10 @@
 /** A broker for the suite of `rookery/client`: Rookery or Apache Kafka, behind TLS, with logins that expire quickly. */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll } from 'vitest'
-import { connectCluster, type FetchedRecord } from '../../../src/client/index.ts'
+import { connectCluster, type FetchedRecord } from '../../../src/client/engine/index.ts'
 import { type Client, type ClientOptions, connect, type TopicOptions } from '../../../src/client.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
 import { storedRecords } from '../../support/clients/stored-records.ts'
 import { until } from '../../support/condition.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'

@@ -1,5 +1,5 @@
-import type { BrokerId } from '../../../src/base/index.ts'
-import type { MetadataImage } from '../../../src/metadata/index.ts'
+import type { MetadataImage } from '../../../src/control-plane/metadata/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
 import { plainMetadata } from '../../support/zookeeper/znode-metadata.ts'
 import type { Brokers } from './brokers.ts'
 

@@ -1,6 +1,6 @@
 import { expect, vi } from 'vitest'
-import type { ZooKeeperSession } from '../../../src/control-plane/zookeeper/client/session.ts'
-import { apis, resourceTypes } from '../../../src/protocol/index.ts'
+import type { ZooKeeperSession } from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
+import { apis, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { patience } from './brokers.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, buildBatch } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { startLoggedBroker } from '../../support/in-process/logged-broker.ts'

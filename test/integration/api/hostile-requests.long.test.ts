@@ -1,7 +1,7 @@
 import { connect as connectSocket, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { servedApis } from '../../../src/api/registry.ts'
-import { type Api, apis, decodeMessage, Reader, readResponseHeader } from '../../../src/protocol/index.ts'
+import { servedApis } from '../../../src/broker/api/registry.ts'
+import { type Api, apis, decodeMessage, Reader, readResponseHeader } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { startSteadyClient } from '../../support/clients/steady-client.ts'
 import {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { ConfigEntry, TopicDescription } from '../../../src/client/index.ts'
+import type { ConfigEntry, TopicDescription } from '../../../src/client/engine/index.ts'
 import { type Cluster, startCluster } from '../../../src/index.ts'
 import type { BrokerListing, Move } from '../../../src/operations/rebalance/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'

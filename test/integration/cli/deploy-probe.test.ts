@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { probeService } from '../../../src/cli/deploy/agent/service-probe.ts'
-import { Cluster, createTopics } from '../../../src/client/index.ts'
+import { Cluster, createTopics } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { startBroker, startCluster } from '../../../src/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
 
 test.each([
   [2000, 'passes', {}],

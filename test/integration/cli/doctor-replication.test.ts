@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
@@ -9,7 +9,7 @@ import { inlineCommand, readmeExample } from '../../support/manual/readme.ts'
 import { runRunbook } from '../../support/manual/runbook.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'
 import { copyDataFixture, fixtureBatch } from '../../support/storage/data-fixtures.ts'
-import { inCluster, openLogs } from '../../unit/log/support.ts'
+import { inCluster, openLogs } from '../../unit/storage/log/support.ts'
 
 function flipBit(path: string, position: number): Buffer {
   const bytes = readFileSync(path)

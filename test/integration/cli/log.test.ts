@@ -4,10 +4,10 @@ import { afterAll, assert, beforeAll, describe, expect, test } from 'vitest'
 import { Findings } from '../../../src/cli/log-files/findings.ts'
 import { openLogPath } from '../../../src/cli/log-files/folder.ts'
 import { readCheckpoints, verifyPartition } from '../../../src/cli/log-files/verify.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { segmentFileName } from '../../../src/log/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, buildBatch } from '../../../src/protocol/index.ts'
+import { segmentFileName } from '../../../src/storage/log/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../../support/clients/producing.ts'
 import { rookeryAnywhere as rookery } from '../../support/in-process/rookery-in-process.ts'
@@ -295,7 +295,7 @@ describe('rookery log verify', () => {
     })
     batch[61] = 0x7e // the record claims to be longer than it is; the CRC is made anew
     const damage = async (copy: string) => {
-      const { crc32c } = await import('../../../src/protocol/index.ts')
+      const { crc32c } = await import('../../../src/foundation/protocol/index.ts')
       batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
       const path = join(copy, 'orders-0', last)
       await writeFile(path, Buffer.concat([await readFile(path), batch]))

@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
+import type { HealthReport } from '../../../src/broker/node/index.ts'
 import { showRecovery } from '../../../src/cli/start/recovery-progress.ts'
 import { startBroker, startCluster } from '../../../src/index.ts'
-import type { HealthReport } from '../../../src/node/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 

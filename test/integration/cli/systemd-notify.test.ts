@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import type { NodeView } from '../../../src/broker/node/index.ts'
 import { reportStartToSystemd } from '../../../src/cli/start/systemd.ts'
-import type { NodeView } from '../../../src/node/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 test('systemd learns of the start although it has missed an extension and the first report', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { QuorumDescription } from '../../../src/client/admin/cluster-description.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import type { QuorumDescription } from '../../../src/client/engine/admin/cluster-description.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import { failEachNode } from '../../support/faults/fail-each-node.ts'
 import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
-import { loadGrpcNetwork } from '../../../src/rpc/index.ts'
+import { loadGrpcNetwork } from '../../../src/control-plane/rpc/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { until } from '../../support/condition.ts'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { createTopics } from '../../../src/client/index.ts'
+import { createTopics } from '../../../src/client/engine/index.ts'
 import { connect } from '../../../src/client.ts'
 import { type BrokerWithClock, startBroker, startCluster } from '../../../src/index.ts'
 import { openQueue, type Queue, type Worker, work } from '../../../src/queue.ts'

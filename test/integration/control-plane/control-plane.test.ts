@@ -1,9 +1,9 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { CoordinationError } from '../../../src/control-plane/index.ts'
-import { emptyImage, type MetadataImage } from '../../../src/metadata/index.ts'
-import { RaftStorageError } from '../../../src/raft/index.ts'
+import { CoordinationError } from '../../../src/control-plane/coordination/index.ts'
+import { emptyImage, type MetadataImage } from '../../../src/control-plane/metadata/index.ts'
+import { RaftStorageError } from '../../../src/control-plane/raft/index.ts'
 import { until } from '../../support/condition.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 import {
@@ -13,8 +13,8 @@ import {
   planeKinds,
   recorder,
   timeoutMs,
-} from '../../unit/control-plane/control-planes.ts'
-import { describeImage } from '../../unit/metadata/support.ts'
+} from '../../unit/control-plane/coordination/control-planes.ts'
+import { describeImage } from '../../unit/control-plane/metadata/support.ts'
 
 // What holds for a control plane wherever it runs.
 

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../../src/client/index.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { Cluster } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
 
 test('under a manual clock, a producer expires as soon as its time has passed', async () => {
   const config = { 'producer.id.expiration.ms': 60_000, 'producer.id.expiration.check.interval.ms': 10_000 }

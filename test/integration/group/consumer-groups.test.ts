@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { ModelConsumer } from '../../support/groups/model-consumer.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { accepted, connect, setTopicConfig } from '../../support/clients/requests.ts'
 
 test('a coordinator follows a change of max.message.bytes on its topic', async () => {

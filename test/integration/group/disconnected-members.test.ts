@@ -1,8 +1,8 @@
-// The early drop of a member, over real connections. Its rules have their tests in unit/group/disconnected-members.test.ts.
+// The early drop of a member, over real connections. Its rules have their tests in unit/broker/coordinators/group/disconnected-members.test.ts.
 import { expect, onTestFinished, test } from 'vitest'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'

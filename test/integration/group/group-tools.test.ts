@@ -1,9 +1,9 @@
 // Test helpers, commands, console and metrics for consumer groups (KIP-848) and share groups.
 import { Consumer } from '@platformatic/kafka'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { deferred, type Uuid } from '../../../src/base/index.ts'
+import { deferred, type Uuid } from '../../../src/foundation/base/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { type BrokerOptions, startBroker, startCluster, type TestHelpers } from '../../../src/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
 import { type JobHandler, work } from '../../../src/queue.ts'
 import { type RookeryContext, rookeryGlobalSetup, sharedBroker } from '../../../src/vitest.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'

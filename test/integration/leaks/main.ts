@@ -3,11 +3,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { ReplicaManager } from '../../../src/broker/replication/index.ts'
 import { connect } from '../../../src/client.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
-import { ReplicaManager } from '../../../src/replication/index.ts'
 import { bytesByHolder } from './holders.ts'
 
 const [directory, workload, planted] = process.argv.slice(2)

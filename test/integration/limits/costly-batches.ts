@@ -3,7 +3,7 @@ import { equal, ok } from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import type { KafkaClient } from '../../../src/network/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import {
   apis,
   BatchView,
@@ -17,7 +17,7 @@ import {
   type RecordParts,
   readRecords,
   withHeaders,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { surely } from '../../support/clients/state-makers.ts'
 import { type CostlyInput, CostlyNode } from './costly-node.ts'

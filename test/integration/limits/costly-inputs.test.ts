@@ -1,6 +1,6 @@
 /** A node with a heap of 256 MB withstands the most costly valid inputs. This is a part of them; the long test has all. */
 import { expect, test } from 'vitest'
-import { nodeApis } from '../../../src/api/index.ts'
+import { nodeApis } from '../../../src/broker/api/index.ts'
 import { costlyInputsNamed, faultsOf } from './costly-inputs.ts'
 import { costlyRequests } from './costly-requests.ts'
 import { costlyFixes } from './fixes.ts'

@@ -4,14 +4,14 @@
  * list in an old one, is covered without a change here.
  */
 
-import type { ServedApi } from '../../../src/api/api.ts'
-import { auditRules } from '../../../src/api/audit/rules.ts'
-import { nodeApis } from '../../../src/api/index.ts'
-import { minResponseLimitBytes } from '../../../src/api/limits/request-limits.ts'
-import { maxElements } from '../../../src/protocol/encoding/reader.ts'
-import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
-import { inRange } from '../../../src/protocol/encoding/versions.ts'
-import { apis, encodeRequest, maxStringBytes } from '../../../src/protocol/index.ts'
+import type { ServedApi } from '../../../src/broker/api/api.ts'
+import { auditRules } from '../../../src/broker/api/audit/rules.ts'
+import { nodeApis } from '../../../src/broker/api/index.ts'
+import { minResponseLimitBytes } from '../../../src/broker/api/limits/request-limits.ts'
+import { maxElements } from '../../../src/foundation/protocol/encoding/reader.ts'
+import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
+import { inRange } from '../../../src/foundation/protocol/encoding/versions.ts'
+import { apis, encodeRequest, maxStringBytes } from '../../../src/foundation/protocol/index.ts'
 import { batchOf, nameFields, usualValues } from '../../simulation/boundaries/conversations.ts'
 import { type Known, requestOf } from '../../simulation/boundaries/requests.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'

@@ -8,14 +8,14 @@ interface Fix {
 }
 
 const outOfHeap = /heap (limit|out of memory)/
-const headers = 'src/protocol/batches/record-headers.ts'
+const headers = 'src/foundation/protocol/batches/record-headers.ts'
 
 export const costlyFixes: Readonly<Record<string, Fix>> = {
   'encoded-headers': {
     edits: [
       { file: headers, text: 'if (count > maxListedHeaders) {', without: 'if (false) {' },
       {
-        file: 'src/log/reads/timestamp-search.ts',
+        file: 'src/storage/log/reads/timestamp-search.ts',
         text: 'record.next(false);',
         without: 'record.next() && record.content();',
       },
@@ -26,7 +26,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
   'repeated-offsets': {
     edits: [
       {
-        file: 'src/api/handlers/offset-fetch.ts',
+        file: 'src/broker/api/handlers/offset-fetch.ts',
         text: 'if (topics === undefined) return null',
         without: 'return topics ?? null',
       },
@@ -35,34 +35,54 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     failure: outOfHeap,
   },
   'size-of-patterns': {
-    edits: [{ file: 'src/group/client-pattern.ts', text: 'maxPatternSize = 4000', without: 'maxPatternSize = 1e9' }],
+    edits: [
+      {
+        file: 'src/broker/coordinators/group/client-pattern.ts',
+        text: 'maxPatternSize = 4000',
+        without: 'maxPatternSize = 1e9',
+      },
+    ],
     inputs: ['ListTransactions: a short pattern with a huge program'],
     failure: /heap (limit|out of memory)|A turn took/,
   },
   'cache-of-patterns': {
-    edits: [{ file: 'src/group/client-pattern.ts', text: 'bytesPerUnit = 300', without: 'bytesPerUnit = 0' }],
+    edits: [
+      {
+        file: 'src/broker/coordinators/group/client-pattern.ts',
+        text: 'bytesPerUnit = 300',
+        without: 'bytesPerUnit = 0',
+      },
+    ],
     inputs: ['ConsumerGroupHeartbeat: a thousand large patterns of one member'],
     failure: outOfHeap,
   },
   'large-requests': {
-    edits: [{ file: 'src/api/limits/request-limits.ts', text: 'const fits = ', without: 'const fits = true || ' }],
+    edits: [
+      { file: 'src/broker/api/limits/request-limits.ts', text: 'const fits = ', without: 'const fits = true || ' },
+    ],
     inputs: ['Fetch topics.partitions: distinct ones, on 6 connections at once'],
     failure: outOfHeap,
   },
   'strings-of-a-request': {
-    edits: [{ file: 'src/api/limits/request-limits.ts', text: 'threadBytes / 16', without: 'threadBytes' }],
+    edits: [{ file: 'src/broker/api/limits/request-limits.ts', text: 'threadBytes / 16', without: 'threadBytes' }],
     inputs: ['AlterConfigs resources: the longest strings in the largest request'],
     failure: outOfHeap,
   },
   'values-of-a-body': {
-    edits: [{ file: 'src/base/json-limits.ts', text: 'maxJsonValues = 100_000', without: 'maxJsonValues = 1e9' }],
+    edits: [
+      { file: 'src/foundation/base/json-limits.ts', text: 'maxJsonValues = 100_000', without: 'maxJsonValues = 1e9' },
+    ],
     inputs: ['console status: too many objects'],
     failure: outOfHeap,
   },
   'shared-rolling-check': {
     edits: [
-      { file: 'src/http/health.ts', text: "check === 'rolling'", without: 'false' },
-      { file: 'src/http/http-listener.ts', text: 'maxUnansweredRequests = 32', without: 'maxUnansweredRequests = 1e9' },
+      { file: 'src/broker/http/health.ts', text: "check === 'rolling'", without: 'false' },
+      {
+        file: 'src/broker/http/http-listener.ts',
+        text: 'maxUnansweredRequests = 32',
+        without: 'maxUnansweredRequests = 1e9',
+      },
     ],
     inputs: ['health /readyz?rolling: 1,000 requests in a cluster'],
     failure: /has opened \d+ connections/,

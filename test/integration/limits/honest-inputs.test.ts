@@ -1,6 +1,6 @@
 /** The limits lie above what real users bring, also on a node with a heap of 256 MB. */
 import { afterAll, expect, test } from 'vitest'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { errorsIn } from '../../simulation/boundaries/sender.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'

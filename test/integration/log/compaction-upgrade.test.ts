@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { readTable, type Transport, table } from '../../jepsen/transactions/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { until } from '../../support/condition.ts'

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { startLoggedBroker } from '../../support/in-process/logged-broker.ts'

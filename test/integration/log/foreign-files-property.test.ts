@@ -2,17 +2,17 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { createRealPlatform, type FileHandle, type Files } from '../../../src/foundation/platform/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { type LogManager, StorageError } from '../../../src/log/index.ts'
-import { createRealPlatform, type FileHandle, type Files } from '../../../src/platform/index.ts'
+import { type LogManager, StorageError } from '../../../src/storage/log/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { until } from '../../support/condition.ts'
 import { scaled } from '../../support/scale.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
-import { appended, batchOf, drawing, openLogs, replaceFiles, topicConfig } from '../../unit/log/support.ts'
+import { appended, batchOf, drawing, openLogs, replaceFiles, topicConfig } from '../../unit/storage/log/support.ts'
 
 const seedCount = scaled(3, 'ROOKERY_FOREIGN_SEEDS')
 const seeds = seedsOf(seedCount)

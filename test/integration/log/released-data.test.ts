@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { parseConfig } from '../../../src/config/index.ts'
-import { NodeMark } from '../../../src/control-plane/raft/node-mark.ts'
-import { readSeenCounters } from '../../../src/log/directory/seen-counters.ts'
-import { listStrayLogs } from '../../../src/log/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import { NodeMark } from '../../../src/control-plane/coordination/raft/node-mark.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
+import { readSeenCounters } from '../../../src/storage/log/directory/seen-counters.ts'
+import { listStrayLogs } from '../../../src/storage/log/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../../support/clients/producing.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'
@@ -80,9 +80,7 @@ test('release 0.5.0 serves a data directory with a history, and leaves its set-a
 
 test('this version reads a stored retry', () => expectStoredRetry(fixtureRetryDelayMs))
 
-test('release 0.5.0, which skips the delay, reads a stored retry', { tags: 'long' }, () =>
-  expectStoredRetry(-1, '0.5'),
-)
+test('release 0.5.0, which skips the delay, reads a stored retry', { tags: 'long' }, () => expectStoredRetry(-1, '0.5'))
 
 async function expectStoredRetry(delayMs: number, release?: Release): Promise<void> {
   await using fixture = await copyDataFixture('history')

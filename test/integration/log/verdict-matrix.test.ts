@@ -2,15 +2,15 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { type LogManager, planRepair, type RemoteLog, segmentFileName } from '../../../src/log/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { replaceFile } from '../../../src/platform/index.ts'
-import { BatchView, buildBatch } from '../../../src/protocol/index.ts'
+import { replaceFile } from '../../../src/foundation/platform/index.ts'
+import { BatchView, buildBatch } from '../../../src/foundation/protocol/index.ts'
+import { type LogManager, planRepair, type RemoteLog, segmentFileName } from '../../../src/storage/log/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { dataFixtureNames, dataFixturesFolder } from '../../support/storage/data-fixtures.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
-import { directory, inCluster, type Keys, openLog, openLogs, readAll } from '../../unit/log/support.ts'
+import { directory, inCluster, type Keys, openLog, openLogs, readAll } from '../../unit/storage/log/support.ts'
 
 /**
  * - `serves`: the log opens, and the running node finds no damage

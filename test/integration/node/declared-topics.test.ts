@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `topic-${i}`)

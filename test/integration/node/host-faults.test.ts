@@ -2,7 +2,12 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { createAuthority, createRealPlatform, issueCertificate, replaceFile } from '../../../src/platform/index.ts'
+import {
+  createAuthority,
+  createRealPlatform,
+  issueCertificate,
+  replaceFile,
+} from '../../../src/foundation/platform/index.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'

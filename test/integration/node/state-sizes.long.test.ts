@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { KafkaClient } from '../../../src/network/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import * as make from '../../support/clients/state-makers.ts'
 import { until } from '../../support/condition.ts'
 import { readHeap } from '../../support/processes/heap-probe.ts'

@@ -1,7 +1,7 @@
 /** What the commands say and do about state that refers to records. `simulation/procedures/procedures.test.ts` has the sequences. */
 import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { alterShareOffsets, deleteTopics } from '../../../src/client/index.ts'
+import { alterShareOffsets, deleteTopics } from '../../../src/client/engine/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { ShareStates } from '../../../src/operations/copy/share-states.ts'
 import { openQueue, work } from '../../../src/queue.ts'

@@ -7,18 +7,18 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { deleteTopics, describeTopic } from '../../../src/client/index.ts'
-import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
-import { Backup, type BackupResult, restore, verifyBackup } from '../../../src/operations/backup/index.ts'
-import { ownSettingsOf } from '../../../src/operations/copy/group-settings.ts'
-import { DirectoryStore } from '../../../src/platform/directory-store.ts'
+import { deleteTopics, describeTopic } from '../../../src/client/engine/index.ts'
+import { DirectoryStore } from '../../../src/foundation/platform/directory-store.ts'
 import {
   createRealPlatform,
   FileError,
   type ObjectStore,
   ObjectStoreError,
   openObjectStore,
-} from '../../../src/platform/index.ts'
+} from '../../../src/foundation/platform/index.ts'
+import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { Backup, type BackupResult, restore, verifyBackup } from '../../../src/operations/backup/index.ts'
+import { ownSettingsOf } from '../../../src/operations/copy/group-settings.ts'
 import { until } from '../../support/condition.ts'
 import { startWorker, workOff } from '../../support/groups/jobs.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
@@ -455,7 +455,7 @@ describe('formats', () => {
     const { path, verify, restored, files } = await setUp({})
     await cp(fixture('backup-1'), path, { recursive: true })
     const [file = ''] = files('*.json')
-    const { crc32c } = await import('../../../src/protocol/index.ts')
+    const { crc32c } = await import('../../../src/foundation/protocol/index.ts')
     const saved = JSON.parse(await readFile(file, 'utf8')).snapshot
     const snapshot = { ...saved, timeMs: saved.timeMs + 1, topics: [], groups: [] }
     const text = JSON.stringify({ version: 1, crc32c: crc32c(Buffer.from(JSON.stringify(snapshot))), snapshot })

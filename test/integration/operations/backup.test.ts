@@ -2,7 +2,13 @@ import { existsSync, globSync } from 'node:fs'
 import { cp, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { deleteRecords, deleteTopics, describeTopic, listQuotas, setPassword } from '../../../src/client/index.ts'
+import {
+  deleteRecords,
+  deleteTopics,
+  describeTopic,
+  listQuotas,
+  setPassword,
+} from '../../../src/client/engine/index.ts'
 import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'

@@ -9,7 +9,7 @@ import {
   describeTopic,
   listGroups,
   TopicWriter,
-} from '../../../src/client/index.ts'
+} from '../../../src/client/engine/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { ownSettingsOf } from '../../../src/operations/copy/group-settings.ts'
 import { copyBack, Mirror, promote } from '../../../src/operations/mirror/index.ts'

@@ -1,17 +1,17 @@
 /** A planned move beside other tools: the check, defaults, live groups, lost state, and the finish. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { BrokerConnection } from '../../../src/client/connection.ts'
-import { expectNoError } from '../../../src/client/index.ts'
-import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
-import { deletingDefaults } from '../../../src/operations/mirror/defaults.ts'
-import { LiveGroups } from '../../../src/operations/mirror/live-groups.ts'
+import { BrokerConnection } from '../../../src/client/engine/connection.ts'
+import { expectNoError } from '../../../src/client/engine/index.ts'
 import {
   apis,
   ConsumerProtocolSubscription,
   ErrorCode,
   encodeVersioned,
   resourceTypes,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
+import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { deletingDefaults } from '../../../src/operations/mirror/defaults.ts'
+import { LiveGroups } from '../../../src/operations/mirror/live-groups.ts'
 import { changeResponses, kafka24Versions, limitApis } from '../../support/clients/limited-apis.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import {

@@ -7,10 +7,8 @@ import {
   commitOffsets,
   describeTopicSettings,
   fetchShareOffsets,
-} from '../../../src/client/index.ts'
-import { type Broker, startBroker } from '../../../src/index.ts'
-import { readJournal } from '../../../src/log/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+} from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import {
   apis,
   BatchView,
@@ -21,7 +19,9 @@ import {
   ownApis,
   TransactionLogKey,
   TransactionLogValue,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
+import { type Broker, startBroker } from '../../../src/index.ts'
+import { readJournal } from '../../../src/storage/log/index.ts'
 import { until } from '../../support/condition.ts'
 import { readUntil } from '../../support/groups/read-until.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'

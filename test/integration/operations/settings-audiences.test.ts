@@ -1,10 +1,10 @@
 /** How each kind of client is shown the topic keys that Kafka lacks. */
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
 import { startProgram } from '../../support/processes/programs.ts'
 import { releasedCheckout } from '../../support/processes/released.ts'
 import { clientOf, listedSettings } from '../../support/storage/mirrors.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { createProgram } from '../../../src/cli/program.ts'
-import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
+import { type ParsedConfig, parseConfig } from '../../../src/foundation/config/index.ts'
 import {
   healthCheck,
   imageVariables,

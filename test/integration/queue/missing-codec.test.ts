@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect } from '../../../src/client.ts'
+import { codecLibraries } from '../../../src/foundation/protocol/compression/codec-libraries.ts'
+import { MissingCodecError } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { codecLibraries } from '../../../src/protocol/compression/codec-libraries.ts'
-import { MissingCodecError } from '../../../src/protocol/index.ts'
 import { work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 

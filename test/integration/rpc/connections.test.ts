@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { maxPendingConnections } from '../../../src/rpc/connections.ts'
-import { loadGrpcNetwork } from '../../../src/rpc/index.ts'
+import { maxPendingConnections } from '../../../src/control-plane/rpc/connections.ts'
+import { loadGrpcNetwork } from '../../../src/control-plane/rpc/index.ts'
 import { until } from '../../support/condition.ts'
 
 test('silent connections are limited, and keep neither an admitted node nor a new one out', async () => {

@@ -1,15 +1,21 @@
 /** The Kafka side of the schema registry: conditional appends, the topic `_schemas`, and validated topics. */
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { Interceptor } from '../../../src/api/index.ts'
-import { parseConfig } from '../../../src/config/index.ts'
+import type { Interceptor } from '../../../src/broker/api/index.ts'
+import { memoryRaftStorage } from '../../../src/broker/node/index.ts'
+import { openSchemaRegistry } from '../../../src/broker/schema-registry/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createMemoryFiles, createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import {
+  apis,
+  type BatchOptions,
+  buildBatch,
+  ErrorCode,
+  type RecordInput,
+} from '../../../src/foundation/protocol/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { memoryRaftStorage } from '../../../src/node/index.ts'
-import { createMemoryFiles, createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, type BatchOptions, buildBatch, ErrorCode, type RecordInput } from '../../../src/protocol/index.ts'
-import { openSchemaRegistry } from '../../../src/registry/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { Scraped } from '../../support/http/scraped.ts'

@@ -1,6 +1,6 @@
 /** With `mirror.settings.protected`, a topic's owner cannot write the settings that steer an operator's mirror. */
 import { expect, test } from 'vitest'
-import { apis, configOperations, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, configOperations, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { callConsole } from '../../support/http/console.ts'
 import { startTeams } from '../../support/security/teams.ts'
 

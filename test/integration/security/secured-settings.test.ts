@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { parseConfig } from '../../../src/config/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'
 import { describeWithPeer } from '../../support/processes/peers.ts'

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { tryControllerListener } from '../../support/clients/controller-listener.ts'
 import { until } from '../../support/condition.ts'
 import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'

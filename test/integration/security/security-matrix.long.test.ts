@@ -2,12 +2,12 @@
 import { readFile } from 'node:fs/promises'
 import { connect as connectTcp } from 'node:net'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
-import { memoryRaftStorage } from '../../../src/control-plane/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { createMemoryFiles, createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import { memoryRaftStorage } from '../../../src/control-plane/coordination/index.ts'
+import { type ParsedConfig, parseConfig } from '../../../src/foundation/config/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createMemoryFiles, createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import {
   openPeerChannel,
   type PeerCredentials,

@@ -1,7 +1,7 @@
 /** A request that waits hands out no record after its permission was revoked, or its login has expired. */
 import { describe, expect, test } from 'vitest'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { createTopics, findCoordinators, surely } from '../../support/clients/state-makers.ts'
 import { creationOf, everyAcl, standardAuthorizer } from '../../support/security/acls.ts'

@@ -1,10 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
-import { parseConfig } from '../../../src/config/index.ts'
-import { type BrokerOptions, type BrokerWithClock, startBroker } from '../../../src/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { type BrokerParts, parseTopicList, raftStorageOnDisk } from '../../../src/node/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { type BrokerParts, parseTopicList, raftStorageOnDisk } from '../../../src/broker/node/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import {
   apis,
   type BatchOptions,
@@ -12,8 +11,9 @@ import {
   coordinatorKeyTypes,
   ErrorCode,
   resourceTypes,
-} from '../../../src/protocol/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
+import { type BrokerOptions, type BrokerWithClock, startBroker } from '../../../src/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { until } from '../../support/condition.ts'

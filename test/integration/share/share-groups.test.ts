@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker, startCluster } from '../../../src/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { ShareGroupAdmin } from '../../support/groups/share-groups.ts'
 import { all, ShareMember } from '../../support/groups/share-member.ts'

@@ -5,7 +5,7 @@ import { encodeBatch } from '../../../bench/load/frames.ts'
 import { Load } from '../../../bench/load/load.ts'
 import { createTopic } from '../../../bench/rig/create-topic.ts'
 import { MeteredCluster } from '../../../bench/rig/metered-cluster.ts'
-import { BatchView, checkBatch } from '../../../src/protocol/index.ts'
+import { BatchView, checkBatch } from '../../../src/foundation/protocol/index.ts'
 
 test("the benchmark's floor stores the batches that it acknowledges, also after its ring has wrapped", {
   tags: 'long',

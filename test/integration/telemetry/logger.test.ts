@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { humanLine } from '../../../src/telemetry/human-line.ts'
-import { createLogger, type LogLevel, silentLogger } from '../../../src/telemetry/index.ts'
+import { humanLine } from '../../../src/foundation/telemetry/human-line.ts'
+import { createLogger, type LogLevel, silentLogger } from '../../../src/foundation/telemetry/index.ts'
 
 function collecting(level: LogLevel | 'silent', format: 'json' | 'human' = 'json') {
   const lines: string[] = []
@@ -67,7 +67,7 @@ describe('createLogger', () => {
 
 describe('silentLogger', () => {
   test('neither it nor its module loads pino', () => {
-    const face = join(import.meta.dirname, '../../../src/telemetry/index.ts')
+    const face = join(import.meta.dirname, '../../../src/foundation/telemetry/index.ts')
     const program = `
       import { registerHooks } from 'node:module'
       registerHooks({ resolve(specifier, context, next) {

@@ -1,7 +1,7 @@
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker, startCluster } from '../../../src/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'
 import { copyDataFixture } from '../../support/storage/data-fixtures.ts'

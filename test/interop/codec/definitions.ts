@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inflateRawSync } from 'node:zlib'
-import { zeroUuid } from '../../../src/base/index.ts'
-import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
-import { inRange, type VersionRange, versionRange } from '../../../src/protocol/encoding/versions.ts'
-import type { Message } from '../../../src/protocol/index.ts'
+import { zeroUuid } from '../../../src/foundation/base/index.ts'
+import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
+import { inRange, type VersionRange, versionRange } from '../../../src/foundation/protocol/encoding/versions.ts'
+import type { Message } from '../../../src/foundation/protocol/index.ts'
 
 /** A message as Kafka defines it: the JSON file in the jar of its clients. */
 export interface Definition {

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { uuidFromBytes } from '../../../src/base/index.ts'
+import { uuidFromBytes } from '../../../src/foundation/base/index.ts'
 import type { FieldShape } from './definitions.ts'
 
 /** A message as the JSON that Kafka's converters read, every field of `shapes` in it. Not made from our declarations. */

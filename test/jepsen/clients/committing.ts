@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import type { Commit, Committed } from '../judge/history.ts'
 import type { World } from './session.ts'
 

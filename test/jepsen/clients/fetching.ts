@@ -6,7 +6,7 @@ import {
   ErrorCode,
   openRecordBytes,
   readRecords,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import type { Read, SeenRecord } from '../judge/history.ts'
 import { early, outOfRange } from '../judge/reads.ts'
 import { requestTimeoutMs, type Session } from './session.ts'

@@ -1,4 +1,4 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import {
   apis,
   ConsumerProtocolAssignment,
@@ -7,7 +7,7 @@ import {
   ErrorCode,
   encodeVersioned,
   type JoinGroupResponse,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { type Committer, commit, committedOffsets } from './committing.ts'
 import { fetchOnce } from './fetching.ts'
 import { pause, Session, type World } from './session.ts'

@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { initProducerId, ProduceError, produceBatch } from '../../support/clients/producing.ts'
 import type { Append } from '../judge/history.ts'
 import { pause, Session, type World } from './session.ts'

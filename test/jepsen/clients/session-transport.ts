@@ -1,4 +1,4 @@
-import { KafkaClientError } from '../../../src/network/index.ts'
+import { KafkaClientError } from '../../../src/foundation/network/index.ts'
 import type { Target, Transport } from '../transactions/transport.ts'
 import { pause, type Session } from './session.ts'
 

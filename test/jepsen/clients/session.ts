@@ -1,5 +1,5 @@
-import type { ClientSecurity, KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { ClientSecurity, KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import type {
   Append,

@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import type { FinalRecord, TransactionHistory } from './history.ts'
 import { fetchCommitted, fetchStableOffset } from './reader.ts'
 import { ledger, type Transport } from './transport.ts'

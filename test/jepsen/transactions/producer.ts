@@ -1,4 +1,4 @@
-import { apis, buildBatch, ErrorCode, errorName } from '../../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode, errorName } from '../../../src/foundation/protocol/index.ts'
 import type { Transaction, TransactionHistory } from './history.ts'
 import { ledger, retriableCodes, retryMs, type Target, type Transport } from './transport.ts'
 

@@ -1,4 +1,4 @@
-import { apis, BatchView, ErrorCode, readMarker, readRecords } from '../../../src/protocol/index.ts'
+import { apis, BatchView, ErrorCode, readMarker, readRecords } from '../../../src/foundation/protocol/index.ts'
 import type { StableOffset, TransactionHistory, VisibleRecord } from './history.ts'
 import { ledger, retryMs, type Transport } from './transport.ts'
 

@@ -4,7 +4,7 @@ import {
   ErrorCode,
   type MessageInput,
   type MessageType,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 
 export const ledger = { topic: 'ledger', partitions: [0, 1] } as const
 

@@ -1,4 +1,4 @@
-import type { Uuid } from '../../../src/base/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import { creationOf, everyAcl } from '../../support/security/acls.ts'
 import { securityRequests } from '../../support/security/security-requests.ts'
 import { batchOf } from '../batches.ts'

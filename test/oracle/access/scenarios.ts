@@ -1,5 +1,5 @@
-import { zeroUuid } from '../../../src/base/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import { zeroUuid } from '../../../src/foundation/base/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import { creationOf, everyAcl, quotaEntry } from '../../support/security/acls.ts'
 import { batchOf } from '../batches.ts'

@@ -1,5 +1,5 @@
-import { servedApis } from '../../../src/api/registry.ts'
-import { type ApiMessage, apis, encodeRequest } from '../../../src/protocol/index.ts'
+import { servedApis } from '../../../src/broker/api/registry.ts'
+import { type ApiMessage, apis, encodeRequest } from '../../../src/foundation/protocol/index.ts'
 import type { Scenarios } from '../scenario.ts'
 import { versionsOf } from '../versions.ts'
 

@@ -1,11 +1,11 @@
-import type { Uuid } from '../../../src/base/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import {
   apis,
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription,
   encodeVersioned,
   type MessageInput,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'

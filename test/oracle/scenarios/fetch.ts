@@ -1,5 +1,5 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import { apis, buildBatch, type FetchRequest, type MessageInput } from '../../../src/protocol/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { apis, buildBatch, type FetchRequest, type MessageInput } from '../../../src/foundation/protocol/index.ts'
 import { batchOf, recordsOf, someTime } from '../batches.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'

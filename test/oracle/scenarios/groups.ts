@@ -1,4 +1,4 @@
-import { apis, type JoinGroupResponse } from '../../../src/protocol/index.ts'
+import { apis, type JoinGroupResponse } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'

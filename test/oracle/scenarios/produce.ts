@@ -1,4 +1,4 @@
-import { apis, buildBatch, type Codec, type RecordInput } from '../../../src/protocol/index.ts'
+import { apis, buildBatch, type Codec, type RecordInput } from '../../../src/foundation/protocol/index.ts'
 import { batchOf, patched, recordsOf, someTime } from '../batches.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'

@@ -1,5 +1,5 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import { apis, encodeRequest } from '../../../src/protocol/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { apis, encodeRequest } from '../../../src/foundation/protocol/index.ts'
 import { batchOf, patched } from '../batches.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'

@@ -1,4 +1,4 @@
-import { type Api, apis } from '../../../src/protocol/index.ts'
+import { type Api, apis } from '../../../src/foundation/protocol/index.ts'
 import { securityRequests } from '../../support/security/security-requests.ts'
 import type { Scenarios } from '../scenario.ts'
 import { versionsOf } from '../versions.ts'

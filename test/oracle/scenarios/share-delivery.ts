@@ -1,5 +1,5 @@
-import { type Uuid, zeroUuid } from '../../../src/base/index.ts'
-import { apis, coordinatorKeyTypes, type MessageInput, resourceTypes } from '../../../src/protocol/index.ts'
+import { type Uuid, zeroUuid } from '../../../src/foundation/base/index.ts'
+import { apis, coordinatorKeyTypes, type MessageInput, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import { all, batchesFor, type Verdicts } from '../../support/groups/share-member.ts'
 import { batchOf } from '../batches.ts'

@@ -1,7 +1,7 @@
 /** One node's logs on a disk that loses power, fails a sync, flips a bit or loses a file. No other node helps. */
 import { expect } from 'vitest'
-import { assert } from '../../../src/base/index.ts'
-import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import { assert } from '../../../src/foundation/base/index.ts'
+import { type LogManager, type PartitionLog, StorageError } from '../../../src/storage/log/index.ts'
 import { truncateTo } from '../../support/storage/removals.ts'
 import {
   append,
@@ -13,7 +13,7 @@ import {
   openLogs,
   read,
   recordsOf,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const partitions = [0, 1, 2]

@@ -5,9 +5,10 @@
  * lost, and the others return to the ISR without an operator. That replica's machine is the keeper. A rollback leaves
  * no trace, so it gets a weaker promise: no committed record is dropped silently.
  */
-import { executeRepair } from '../../../src/log/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+
+import { apis } from '../../../src/foundation/protocol/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
+import { executeRepair } from '../../../src/storage/log/index.ts'
 import type { Machine } from '../cluster/machine.ts'
 import { type ScriptOptions, topic } from '../cluster/script.ts'
 import { nodeNames } from '../cluster/world.ts'

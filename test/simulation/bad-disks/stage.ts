@@ -1,4 +1,4 @@
-import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
+import { type Logger, silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import type { Machine } from '../cluster/machine.ts'
 import { assembleForScript, Script, type ScriptOptions } from '../cluster/script.ts'
 import type { ClusterWorld } from '../cluster/world.ts'

@@ -1,5 +1,12 @@
-import type { PartitionImage } from '../../../src/metadata/index.ts'
-import { apis, BatchView, buildBatch, checkBatch, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
+import type { PartitionImage } from '../../../src/control-plane/metadata/index.ts'
+import {
+  apis,
+  BatchView,
+  buildBatch,
+  checkBatch,
+  openRecordBytes,
+  readRecords,
+} from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { topic } from '../cluster/script.ts'
 import { ScriptClients } from '../cluster/script-clients.ts'

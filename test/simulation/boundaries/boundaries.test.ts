@@ -1,11 +1,17 @@
 /** Whatever a node accepts must stay readable: by expiry, listings, consumers, compaction, a backup and the next start. */
 import { expect, test } from 'vitest'
-import { Cluster, describeGroup, listGroups } from '../../../src/client/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { Cluster, describeGroup, listGroups } from '../../../src/client/engine/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { walkTask } from '../../../src/foundation/protocol/compression/compressed-walk.ts'
+import {
+  apis,
+  BatchView,
+  maxUnpackedBytes,
+  openRecordBytes,
+  readRecords,
+} from '../../../src/foundation/protocol/index.ts'
 import { Backup, verifyBackup } from '../../../src/operations/backup/index.ts'
-import { walkTask } from '../../../src/protocol/compression/compressed-walk.ts'
-import { apis, BatchView, maxUnpackedBytes, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { scaled } from '../../support/scale.ts'
 import { seedsOf, seriesLength } from '../../support/seeds.ts'

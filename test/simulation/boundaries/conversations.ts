@@ -1,12 +1,12 @@
 /** Valid conversations that leave something stored. A request names only what its definition and `usualValues` lack. */
-import type { Uuid } from '../../../src/base/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import {
   type apis,
   buildBatch,
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription,
   encodeVersioned,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import type { Known } from './requests.ts'
 
 export interface Talk {

@@ -1,9 +1,9 @@
 /** Builds requests from the protocol's definitions, and knows the boundary values of each type. */
-import { zeroUuid } from '../../../src/base/index.ts'
-import { tooHighInt64, tooLowInt64 } from '../../../src/protocol/encoding/int64.ts'
-import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
-import { inRange } from '../../../src/protocol/encoding/versions.ts'
-import { maxStringBytes } from '../../../src/protocol/index.ts'
+import { zeroUuid } from '../../../src/foundation/base/index.ts'
+import { tooHighInt64, tooLowInt64 } from '../../../src/foundation/protocol/encoding/int64.ts'
+import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
+import { inRange } from '../../../src/foundation/protocol/encoding/versions.ts'
+import { maxStringBytes } from '../../../src/foundation/protocol/index.ts'
 
 /** Values by the name of a field, or by `parent.field`. */
 export type Known = Record<string, unknown>

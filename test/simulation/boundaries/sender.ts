@@ -1,12 +1,12 @@
 /** Plays the conversations again and again, each time with one name, field, batch or setting at a boundary. */
 import { expect } from 'vitest'
-import { servedApis } from '../../../src/api/registry.ts'
-import { chunksOf, type Uuid } from '../../../src/base/index.ts'
-import type { AnyKey } from '../../../src/config/keys/keys.ts'
-import { topicKeys } from '../../../src/config/keys/topic-keys.ts'
-import { KafkaClient, KafkaClientError } from '../../../src/network/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { apis, configOperations } from '../../../src/protocol/index.ts'
+import { servedApis } from '../../../src/broker/api/registry.ts'
+import { chunksOf, type Uuid } from '../../../src/foundation/base/index.ts'
+import type { AnyKey } from '../../../src/foundation/config/keys/keys.ts'
+import { topicKeys } from '../../../src/foundation/config/keys/topic-keys.ts'
+import { KafkaClient, KafkaClientError } from '../../../src/foundation/network/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
+import { apis, configOperations } from '../../../src/foundation/protocol/index.ts'
 import { compressedForms } from '../../support/storage/compressed-forms.ts'
 import {
   batchOf,

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { describeCluster } from '../../../src/client/admin/cluster-description.ts'
-import { deleteRecords } from '../../../src/client/admin/delete-records.ts'
-import { createTopics } from '../../../src/client/admin/topics.ts'
-import { Cluster } from '../../../src/client/cluster.ts'
+import { describeCluster } from '../../../src/client/engine/admin/cluster-description.ts'
+import { deleteRecords } from '../../../src/client/engine/admin/delete-records.ts'
+import { createTopics } from '../../../src/client/engine/admin/topics.ts'
+import { Cluster } from '../../../src/client/engine/cluster.ts'
 import type { Client } from '../../../src/client.ts'
-import type { Network } from '../../../src/platform/index.ts'
+import type { Network } from '../../../src/foundation/platform/index.ts'
 import { startScene, topic } from './producer-scene.ts'
 
 test.for([1, 2, 3])('calls on groups and topics follow the cluster when node %i goes silent', async (nodeId) => {

@@ -1,4 +1,4 @@
-import { RookeryError } from '../../../src/base/index.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
 import { nodeNames } from '../cluster/world.ts'
 import type { Client } from '../node/client.ts'
 import { serverPort } from '../node/server.ts'

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest'
-import { alterConfigs, connectCluster, QueueSurvey, retryJobs, wholeTopicScan } from '../../../src/client/index.ts'
+import {
+  alterConfigs,
+  connectCluster,
+  QueueSurvey,
+  retryJobs,
+  wholeTopicScan,
+} from '../../../src/client/engine/index.ts'
 import { consumerStage } from './consumer-stage.ts'
 
 // A consumer's dead letters, as `rookery queues failed` and `retry` use them.

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { createPartitions } from '../../../src/client/index.ts'
-import { type ApiMessage, apis } from '../../../src/protocol/index.ts'
+import { createPartitions } from '../../../src/client/engine/index.ts'
+import { type ApiMessage, apis } from '../../../src/foundation/protocol/index.ts'
 import { consumerStage, never, numbers, protocols, sorted } from './consumer-stage.ts'
 import { intercept } from './producer-scene.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { Backlog } from '../../../src/client/consumer/backlog.ts'
-import { Dispatcher } from '../../../src/client/consumer/dispatcher.ts'
+import { Backlog } from '../../../src/client/engine/consumer/backlog.ts'
+import { Dispatcher } from '../../../src/client/engine/consumer/dispatcher.ts'
 import { replacing, together } from '../cluster/replacing.ts'
 import { expectCaught, timeout } from '../series.ts'
 import { type Plan, runConsumers } from './consumer-run.ts'

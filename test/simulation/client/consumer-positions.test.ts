@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { commitOffsets, createPartitions, deleteRecords, deleteTopics } from '../../../src/client/index.ts'
+import { commitOffsets, createPartitions, deleteRecords, deleteTopics } from '../../../src/client/engine/index.ts'
 import { collect } from '../../support/collect.ts'
 import { consumerStage, numbers, protocols } from './consumer-stage.ts'
 

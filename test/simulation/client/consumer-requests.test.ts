@@ -1,6 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { BrokerConnection } from '../../../src/client/index.ts'
-import { type ApiMessage, apis, ErrorCode, type FetchRequest, type FetchResponse } from '../../../src/protocol/index.ts'
+import { BrokerConnection } from '../../../src/client/engine/index.ts'
+import {
+  type ApiMessage,
+  apis,
+  ErrorCode,
+  type FetchRequest,
+  type FetchResponse,
+} from '../../../src/foundation/protocol/index.ts'
 import { collect } from '../../support/collect.ts'
 import { replacing } from '../cluster/replacing.ts'
 import { SimulatedSocket } from '../platform/socket.ts'

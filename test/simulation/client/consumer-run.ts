@@ -2,12 +2,13 @@
  * Consumers or workers with a backlog at a healthy cluster. Their handlers block the event loop, and they meet the hardships.
  * Work that can end must end, with its guarantee kept. Where it cannot, `onError` must name the cause.
  */
-import { RookeryError } from '../../../src/base/index.ts'
-import { type Cluster, fetchCommitted, fetchShareOffsets } from '../../../src/client/index.ts'
+
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { type Cluster, fetchCommitted, fetchShareOffsets } from '../../../src/client/engine/index.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
 import type { ConsumedRecord, ExactlyOnceContext } from '../../../src/client.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
-import { workOn } from '../../../src/queue/worker.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
 import { collect } from '../../support/collect.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { Site } from '../copies/site.ts'
@@ -17,7 +18,7 @@ import { createSimulation, type SimulatedHost } from '../platform/index.ts'
 import { Prng } from '../platform/prng.ts'
 import { hardships, imposeHardships, ProgressChecker } from './hardships.ts'
 
-await Promise.all([loadShareParts(), import('../../../src/config/index.ts')])
+await Promise.all([loadShareParts(), import('../../../src/foundation/config/index.ts')])
 
 const group = 'billing'
 /** Also the duration of a job's lock. Virtual time has its cost, so it is below the defaults. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { commitOffsets } from '../../../src/client/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { commitOffsets } from '../../../src/client/engine/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { consumerStage, numbers, protocols } from './consumer-stage.ts'
 import { intercept } from './producer-scene.ts'
 

@@ -1,6 +1,6 @@
-import { type Cluster, describeGroup } from '../../../src/client/index.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { type Cluster, describeGroup } from '../../../src/client/engine/index.ts'
 import type { Client, ClientOptions, ConsumedRecord, ConsumeOptions, HandlerContext } from '../../../src/client.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
 import { collect } from '../../support/collect.ts'
 import { Site } from '../copies/site.ts'
 import { History } from '../node/history.ts'

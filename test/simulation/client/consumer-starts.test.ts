@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { commitOffsets, createPartitions, deleteTopics } from '../../../src/client/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import { commitOffsets, createPartitions, deleteTopics } from '../../../src/client/engine/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { consumerStage, numbers, protocols, sorted } from './consumer-stage.ts'
 import { intercept } from './producer-scene.ts'
 

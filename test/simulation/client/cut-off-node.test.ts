@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { deleteTopics } from '../../../src/client/index.ts'
-import { workOn } from '../../../src/queue/worker.ts'
+import { deleteTopics } from '../../../src/client/engine/index.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
 import { type CutStage, onCutStage } from './cut-stage.ts'
 
 async function consume({ client }: CutStage, topics: string | RegExp = 'orders', servers?: string) {

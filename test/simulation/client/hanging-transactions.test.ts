@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createAcls } from '../../../src/client/admin/acls/index.ts'
+import { createAcls } from '../../../src/client/engine/admin/acls/index.ts'
 import {
   alterReassignments,
   Cluster,
@@ -7,9 +7,9 @@ import {
   expectNoError,
   findHanging,
   openTransactions,
-} from '../../../src/client/index.ts'
-import { transactionsTopic } from '../../../src/config/index.ts'
-import { apis, buildBatch } from '../../../src/protocol/index.ts'
+} from '../../../src/client/engine/index.ts'
+import { transactionsTopic } from '../../../src/foundation/config/index.ts'
+import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const topicPartitions = [{ topic: 'orders', partition: 0 }]

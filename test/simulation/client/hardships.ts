@@ -1,5 +1,5 @@
 /** Conditions that an application meets at a healthy cluster. They may slow the client down, but never make it fail or stall. */
-import { alterQuotas, type Cluster } from '../../../src/client/index.ts'
+import { alterQuotas, type Cluster } from '../../../src/client/engine/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { sleep } from '../node/world.ts'
 import type { Simulation } from '../platform/index.ts'

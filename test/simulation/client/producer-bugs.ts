@@ -1,7 +1,7 @@
 /** Mistakes of Kafka clients, planted in this one. The swarm must find each without an aimed fault. */
-import { CoordinatorSession } from '../../../src/client/producer/coordinator-session.ts'
-import { PartitionQueue } from '../../../src/client/producer/partition-queue.ts'
-import { PendingBatch } from '../../../src/client/producer/pending-batch.ts'
+import { CoordinatorSession } from '../../../src/client/engine/producer/coordinator-session.ts'
+import { PartitionQueue } from '../../../src/client/engine/producer/partition-queue.ts'
+import { PendingBatch } from '../../../src/client/engine/producer/pending-batch.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { SwarmBug } from '../swarm/bugs.ts'
 

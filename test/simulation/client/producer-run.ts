@@ -1,6 +1,7 @@
 /** An application that sends to a healthy cluster with no option set. Under any hardship, each record is stored once and in order. */
+
+import { connectOn } from '../../../src/client/api/client.ts'
 import type { Client } from '../../../src/client.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { Site } from '../copies/site.ts'
 import { History } from '../node/history.ts'

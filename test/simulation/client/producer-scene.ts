@@ -1,8 +1,9 @@
 /** A simulated cluster, a client, and a hand between them that can change any request or response. */
 import { onTestFinished } from 'vitest'
-import { BrokerConnection, connectCluster } from '../../../src/client/index.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { BrokerConnection, connectCluster } from '../../../src/client/engine/index.ts'
 import type { ClientOptions } from '../../../src/client.ts'
-import { pause } from '../../../src/platform/index.ts'
+import { pause } from '../../../src/foundation/platform/index.ts'
 import {
   type Api,
   type ApiMessage,
@@ -10,8 +11,7 @@ import {
   BatchView,
   type MessageType,
   type ProduceRequest,
-} from '../../../src/protocol/index.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { storedRecords } from '../../support/clients/stored-records.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 import { replacing } from '../cluster/replacing.ts'

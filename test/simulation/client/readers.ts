@@ -1,8 +1,9 @@
 /** `read()` of `rookery/client` on the topics of a simulated cluster. At the end it must have seen what the logs hold. */
+
+import { connectOn } from '../../../src/client/api/client.ts'
+import type { Tuning } from '../../../src/client/api/consume-handling.ts'
 import type { Client as KafkaClient } from '../../../src/client.ts'
 import { ClientError } from '../../../src/client.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
-import type { Tuning } from '../../../src/public-client/consume-handling.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { ClusterWorld } from '../cluster/world.ts'
 import type { Client } from '../node/client.ts'

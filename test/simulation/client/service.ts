@@ -4,7 +4,6 @@
  * operator also fences the instances' producers.
  */
 
-import { RookeryError } from '../../../src/base/index.ts'
 import {
   Cluster,
   fenceProducer,
@@ -12,8 +11,9 @@ import {
   latest,
   listOffsets,
   surveyOpenTransactions,
-} from '../../../src/client/index.ts'
+} from '../../../src/client/engine/index.ts'
 import type { Client, ConsumedRecord, ConsumeOptions, ExactlyOnceContext } from '../../../src/client.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
 import { collect } from '../../support/collect.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { Workload } from '../cluster/workloads.ts'

@@ -1,11 +1,11 @@
 /** The requests and delays of a producer and of workers, with twelve partitions on three nodes. */
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { BrokerConnection } from '../../../src/client/connection.ts'
-import { Producer } from '../../../src/client/index.ts'
-import { LocalLog } from '../../../src/log/local-log.ts'
-import { apis } from '../../../src/protocol/index.ts'
-import { workOn } from '../../../src/queue/worker.ts'
-import { storeError } from '../../../src/tiered/errors.ts'
+import { BrokerConnection } from '../../../src/client/engine/connection.ts'
+import { Producer } from '../../../src/client/engine/index.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
+import { LocalLog } from '../../../src/storage/log/local-log.ts'
+import { storeError } from '../../../src/storage/tiered/errors.ts'
 import { numbers } from './consumer-stage.ts'
 import { type CutStage, onCutStage } from './cut-stage.ts'
 

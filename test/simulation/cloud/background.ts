@@ -1,6 +1,6 @@
 /** The kinds of work that no acknowledgement waits for. */
-import { assert } from '../../../src/base/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { assert } from '../../../src/foundation/base/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import type { Cloud, CloudOptions } from './cloud.ts'
 import { Blast, batchOf, Consumers, kib, mib, produce } from './loads.ts'
 

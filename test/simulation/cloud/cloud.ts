@@ -1,10 +1,11 @@
 /** Whole nodes with default settings on a cloud's capped disks, in virtual time. */
-import { assert, type BrokerId } from '../../../src/base/index.ts'
-import type { MetadataImage, PartitionImage } from '../../../src/metadata/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
-import type { NodeParts, RunningNode } from '../../../src/node/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
-import { createLogger } from '../../../src/telemetry/index.ts'
+
+import type { NodeParts, RunningNode } from '../../../src/broker/node/index.ts'
+import type { MetadataImage, PartitionImage } from '../../../src/control-plane/metadata/index.ts'
+import { assert, type BrokerId } from '../../../src/foundation/base/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { type Platform, pause } from '../../../src/foundation/platform/index.ts'
+import { createLogger } from '../../../src/foundation/telemetry/index.ts'
 import { inlineThreads } from '../../support/in-process/inline-threads.ts'
 import { memberSettings, startMember } from '../cluster/member.ts'
 import { createSimulation, type DiskCaps, type SimulatedHost, type Simulation } from '../platform/index.ts'

@@ -1,7 +1,7 @@
 /** The clients of a `Cloud`. They speak the protocol directly, and build their batches once. */
-import type { LeaderEpoch } from '../../../src/base/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import type { LeaderEpoch } from '../../../src/foundation/base/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Prng, shuffled } from '../platform/prng.ts'
 import type { Cloud } from './cloud.ts'
 

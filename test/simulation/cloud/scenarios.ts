@@ -1,6 +1,7 @@
 /** Each scenario runs a `Cloud` and returns its figures. Times are in ms, and a share is a part of the disk's cap on bytes. */
-import { assert } from '../../../src/base/index.ts'
-import { PartitionThreads } from '../../../src/replication/spread/partition-threads.ts'
+
+import { PartitionThreads } from '../../../src/broker/replication/spread/partition-threads.ts'
+import { assert } from '../../../src/foundation/base/index.ts'
 import { type Background, backlog, cleanerSettings, compaction, move, returningNode, scrub } from './background.ts'
 import { Cloud, type CloudOptions } from './cloud.ts'
 import { Application, Blast, type BlastShape, batchOf, Consumers, kib, mib, percentilesOf } from './loads.ts'

@@ -3,7 +3,7 @@
  * so it works with any seed and any order of events.
  */
 
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Client } from '../node/client.ts'
 import type { SimulatedTopic } from '../node/history.ts'
 import { fetchOnce } from '../node/reading.ts'

@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { getOrMake } from '../checkers/checker.ts'
 import { Client } from '../node/client.ts'
 import type { ClientWorld, Router, Subject } from '../node/world.ts'

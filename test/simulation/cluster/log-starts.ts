@@ -1,4 +1,4 @@
-import type { PartitionLog } from '../../../src/log/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
 import { type Checker, getOrMake, PropertyViolation } from '../checkers/checker.ts'
 import type { HistoryEvent } from '../node/history.ts'
 import type { ClusterScenario } from './scenario.ts'

@@ -1,7 +1,7 @@
 /** The settings and the start of one node in a simulated cluster. */
-import { type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
-import { loadDataThreads } from '../../../src/node/threads/threads-loading.ts'
-import type { Platform } from '../../../src/platform/index.ts'
+import { type NodeOptions, type RunningNode, startNode } from '../../../src/broker/node/index.ts'
+import { loadDataThreads } from '../../../src/broker/node/threads/threads-loading.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { serverPort, simulatedNode } from '../node/server.ts'
 import type { SimulatedHost } from '../platform/index.ts'
 import { controllerPort } from './world.ts'

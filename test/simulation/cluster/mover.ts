@@ -1,5 +1,5 @@
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Client } from '../node/client.ts'
 import { shuffled } from '../platform/prng.ts'
 import type { ClusterWorld } from './world.ts'

@@ -1,4 +1,4 @@
-import { apis, type DescribeQuorumResponse, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, type DescribeQuorumResponse, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Client } from '../node/client.ts'
 import type { Server } from '../node/server.ts'
 import type { ClusterWorld } from './world.ts'

@@ -1,6 +1,6 @@
-import { partitionName } from '../../../src/base/index.ts'
-import type { Partition } from '../../../src/replication/index.ts'
-import { Subscription } from '../../../src/replication/push/subscription.ts'
+import type { Partition } from '../../../src/broker/replication/index.ts'
+import { Subscription } from '../../../src/broker/replication/push/subscription.ts'
+import { partitionName } from '../../../src/foundation/base/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { Prng } from '../platform/prng.ts'
 

@@ -1,5 +1,5 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import type { Membership, RaftNode, RaftState } from '../../../src/raft/index.ts'
+import type { Membership, RaftNode, RaftState } from '../../../src/control-plane/raft/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { nodeIdOf } from './world.ts'
 

@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import type { Client } from '../node/client.ts'
 import type { SimulatedTopic } from '../node/history.ts'
 

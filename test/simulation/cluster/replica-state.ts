@@ -1,7 +1,7 @@
 /** Checks of the state that a replica keeps beside its records. They are for a cluster that is whole. */
-import type { TopicConfig } from '../../../src/config/index.ts'
-import type { PartitionLog } from '../../../src/log/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
+import type { TopicConfig } from '../../../src/foundation/config/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 
 interface Replica {

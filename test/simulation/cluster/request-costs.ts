@@ -1,4 +1,4 @@
-import { Dispatcher } from '../../../src/api/index.ts'
+import { Dispatcher } from '../../../src/broker/api/index.ts'
 import type { SimulatedHost } from '../platform/host.ts'
 import { replacing } from './replacing.ts'
 

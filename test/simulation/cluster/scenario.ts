@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/platform/index.ts'
+import type { Random } from '../../../src/foundation/platform/index.ts'
 import type { ProducerPlan, Scenario, TopicPlan } from '../node/scenario.ts'
 import type { OwnFault } from './nemesis.ts'
 

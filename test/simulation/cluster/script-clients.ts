@@ -1,5 +1,5 @@
-import { KafkaClient } from '../../../src/network/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { type Platform, pause } from '../../../src/foundation/platform/index.ts'
 import { serverPort } from '../node/server.ts'
 import { topic } from './script.ts'
 import { type ClusterWorld, nodeName } from './world.ts'

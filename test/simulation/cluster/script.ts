@@ -1,5 +1,5 @@
-import type { PartitionLog } from '../../../src/log/index.ts'
-import type { PartitionImage } from '../../../src/metadata/index.ts'
+import type { PartitionImage } from '../../../src/control-plane/metadata/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
 import { smallJournal } from '../../support/storage/small-journal.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { createTopic } from '../node/admin.ts'

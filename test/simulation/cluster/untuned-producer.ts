@@ -1,6 +1,6 @@
-import { KafkaClient } from '../../../src/network/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { type Platform, pause } from '../../../src/foundation/platform/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 
 /** librdkafka's socket.timeout.ms. No fault of a run lasts that long. */
 const requestTimeoutMs = 60_000

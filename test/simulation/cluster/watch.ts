@@ -1,14 +1,14 @@
-import type { BrokerId, TopicPartition } from '../../../src/base/index.ts'
-import type { PartitionLog } from '../../../src/log/index.ts'
+import type { NodeParts } from '../../../src/broker/node/index.ts'
+import type { Partition } from '../../../src/broker/replication/index.ts'
 import {
   type MetadataImage,
   type PartitionImage,
   snapshotRecords,
   type TopicImage,
-} from '../../../src/metadata/index.ts'
-import type { NodeParts } from '../../../src/node/index.ts'
-import { BatchView, openRecordBytes, readMarker, readRecords } from '../../../src/protocol/index.ts'
-import type { Partition } from '../../../src/replication/index.ts'
+} from '../../../src/control-plane/metadata/index.ts'
+import type { BrokerId, TopicPartition } from '../../../src/foundation/base/index.ts'
+import { BatchView, openRecordBytes, readMarker, readRecords } from '../../../src/foundation/protocol/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
 import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
 import type { LogStarts } from './log-starts.ts'
 import { checkLists } from './push-checks.ts'

@@ -1,6 +1,6 @@
 /** The clients of each feature. Any of them can share a cluster. */
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { offsetsTopic, transactionsTopic } from '../../../src/config/index.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
+import { offsetsTopic, transactionsTopic } from '../../../src/foundation/config/index.ts'
 import {
   committedReaders,
   ledger,

@@ -1,4 +1,4 @@
-import type { Random, Timers } from '../../../src/platform/index.ts'
+import type { Random, Timers } from '../../../src/foundation/platform/index.ts'
 import type { Server } from '../node/server.ts'
 import type { ClientWorld } from '../node/world.ts'
 import type { QuorumWatch } from './quorum-watch.ts'

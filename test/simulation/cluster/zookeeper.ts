@@ -1,8 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ZooKeeperError, type ZooKeeperSession } from '../../../src/control-plane/zookeeper/client/session.ts'
-import { openZooKeeperSession } from '../../../src/control-plane/zookeeper/client/zookeeper-client.ts'
-import { loadZooKeeperMode } from '../../../src/control-plane/zookeeper-loading.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import {
+  ZooKeeperError,
+  type ZooKeeperSession,
+} from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
+import { openZooKeeperSession } from '../../../src/control-plane/coordination/zookeeper/client/zookeeper-client.ts'
+import { loadZooKeeperMode } from '../../../src/control-plane/coordination/zookeeper-loading.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { type MemoryEnsemble, startMemoryEnsemble } from '../../support/zookeeper/memory-ensemble.ts'
 import { plainMetadata, znodeMetadata } from '../../support/zookeeper/znode-metadata.ts'
 import { PropertyViolation } from '../checkers/checker.ts'

@@ -1,6 +1,6 @@
-import { ConsumerGroup } from '../../../src/group/consumer/consumer-group.ts'
-import { ConsumerGroups } from '../../../src/group/consumer/consumer-groups.ts'
-import { GroupChange } from '../../../src/group/consumer/group-change.ts'
+import { ConsumerGroup } from '../../../src/broker/coordinators/group/consumer/consumer-group.ts'
+import { ConsumerGroups } from '../../../src/broker/coordinators/group/consumer/consumer-groups.ts'
+import { GroupChange } from '../../../src/broker/coordinators/group/consumer/group-change.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 

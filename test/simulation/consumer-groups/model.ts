@@ -1,17 +1,20 @@
 /** One group machine and its clients, driven by a list of actions. No promise and no network, so a run takes milliseconds. */
 import { deepStrictEqual } from 'node:assert/strict'
 import fc from 'fast-check'
-import type { ConsumerHeartbeatResult, DescribeConsumerGroupResponse } from '../../../src/group/consumer/types.ts'
-import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/group/index.ts'
+import type {
+  ConsumerHeartbeatResult,
+  DescribeConsumerGroupResponse,
+} from '../../../src/broker/coordinators/group/consumer/types.ts'
+import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/broker/coordinators/group/index.ts'
 import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription,
   decodeVersioned,
   encodeVersioned,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { keysOf, ModelConsumer, type ModelSubscription } from '../../support/groups/model-consumer.ts'
-import { Bench, type Reply } from '../../unit/group/bench.ts'
-import { consumerConfig, FakeCluster, idOf } from '../../unit/group/consumer/cluster.ts'
+import { Bench, type Reply } from '../../unit/broker/coordinators/group/bench.ts'
+import { consumerConfig, FakeCluster, idOf } from '../../unit/broker/coordinators/group/consumer/cluster.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 
 const rebalanceTimeoutMs = 20_000

@@ -1,6 +1,6 @@
 /** Members of one consumer group (KIP-848) in a simulated cluster, and the properties that they check. */
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
-import type { Logger } from '../../../src/telemetry/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
+import type { Logger } from '../../../src/foundation/telemetry/index.ts'
 import { keysOf, ModelConsumer } from '../../support/groups/model-consumer.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { createTopic } from '../node/admin.ts'

@@ -1,8 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
-import { type Formation, formQuorum, type VoterAddress } from '../../../src/control-plane/raft/formation.ts'
-import { loadNodeMessages, type NodeDescription, type RpcTarget } from '../../../src/rpc/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import {
+  type Formation,
+  formQuorum,
+  type VoterAddress,
+} from '../../../src/control-plane/coordination/raft/formation.ts'
+import { loadNodeMessages, type NodeDescription, type RpcTarget } from '../../../src/control-plane/rpc/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { createSocketRpc } from '../../support/fakes/socket-rpc.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 

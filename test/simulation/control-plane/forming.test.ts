@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { formAnew } from '../../../src/control-plane/index.ts'
-import { listStrayLogs } from '../../../src/log/index.ts'
-import { replaceFile } from '../../../src/platform/index.ts'
+import { formAnew } from '../../../src/control-plane/coordination/index.ts'
+import { replaceFile } from '../../../src/foundation/platform/index.ts'
+import { listStrayLogs } from '../../../src/storage/log/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 import { simulatedNode } from '../node/server.ts'
 

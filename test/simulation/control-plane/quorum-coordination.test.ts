@@ -1,8 +1,20 @@
 import { describe, expect, test } from 'vitest'
-import { CoordinationError } from '../../../src/control-plane/index.ts'
-import { encodeRecords, type MetadataImage, metadataVersion, positionOf } from '../../../src/metadata/index.ts'
-import { localId, newRun, newTopic, nodeOn, TestDisk, type TestNode } from '../../unit/control-plane/support.ts'
-import { describeImage } from '../../unit/metadata/support.ts'
+import { CoordinationError } from '../../../src/control-plane/coordination/index.ts'
+import {
+  encodeRecords,
+  type MetadataImage,
+  metadataVersion,
+  positionOf,
+} from '../../../src/control-plane/metadata/index.ts'
+import {
+  localId,
+  newRun,
+  newTopic,
+  nodeOn,
+  TestDisk,
+  type TestNode,
+} from '../../unit/control-plane/coordination/support.ts'
+import { describeImage } from '../../unit/control-plane/metadata/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const admin = { timeoutMs: 10_000 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const limit = { timeoutMs: 20_000 }

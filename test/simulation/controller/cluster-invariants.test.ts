@@ -8,7 +8,7 @@ import {
   noLeader,
   type PartitionImage,
   snapshotRecords,
-} from '../../../src/metadata/index.ts'
+} from '../../../src/control-plane/metadata/index.ts'
 import {
   AcknowledgedRecords,
   allPartitions,
@@ -16,9 +16,9 @@ import {
   type Happening,
   minInSyncReplicas,
   RandomCluster,
-} from '../../unit/controller/random-cluster.ts'
-import { events, ReportingCluster } from '../../unit/controller/reporting-cluster.ts'
-import { describeImage, step } from '../../unit/metadata/support.ts'
+} from '../../unit/control-plane/controller/random-cluster.ts'
+import { events, ReportingCluster } from '../../unit/control-plane/controller/reporting-cluster.ts'
+import { describeImage, step } from '../../unit/control-plane/metadata/support.ts'
 
 const clusters = fc.record({ minInSyncReplicas: fc.integer({ min: 1, max: 3 }), keepsElr: fc.boolean() })
 

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { LeaderEpoch } from '../../../src/base/index.ts'
-import { judgeCopies } from '../../../src/controller/elections/judge-copies.ts'
-import { decodeReport, encodeReport } from '../../../src/controller/elections/report-codec.ts'
-import { noLeader, type PartitionImage, type ReportedLog } from '../../../src/metadata/index.ts'
-import { oldLeaderOf, oldReportOf } from '../../unit/controller/old-release.ts'
-import { brokerId, uuid } from '../../unit/metadata/support.ts'
+import { judgeCopies } from '../../../src/control-plane/controller/elections/judge-copies.ts'
+import { decodeReport, encodeReport } from '../../../src/control-plane/controller/elections/report-codec.ts'
+import { noLeader, type PartitionImage, type ReportedLog } from '../../../src/control-plane/metadata/index.ts'
+import type { LeaderEpoch } from '../../../src/foundation/base/index.ts'
+import { oldLeaderOf, oldReportOf } from '../../unit/control-plane/controller/old-release.ts'
+import { brokerId, uuid } from '../../unit/control-plane/metadata/support.ts'
 
 const ids = [1, 2, 3].map(brokerId)
 const topicPartition = { topicId: uuid(1), partition: 0, leaderEpoch: 3 as LeaderEpoch }

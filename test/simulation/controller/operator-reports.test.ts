@@ -1,7 +1,7 @@
 /** Situations from public reports about reassignments and voters, and the lines that an operator needs afterwards. */
 import { expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const limit = { timeoutMs: 20_000 }

@@ -2,10 +2,11 @@
  * One or two backup jobs, which are killed at random, copy a changing cluster into a store that fails and hangs. With an
  * even seed the store also loses and damages objects.
  */
-import { RookeryError } from '../../../src/base/index.ts'
+
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { Backup, type BackupResult, restore, verifyBackup } from '../../../src/operations/backup/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
 import { sleep } from '../node/world.ts'

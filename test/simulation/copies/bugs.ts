@@ -1,5 +1,5 @@
-import { partitionName } from '../../../src/base/index.ts'
-import { ClusterView } from '../../../src/client/cluster-view.ts'
+import { ClusterView } from '../../../src/client/engine/cluster-view.ts'
+import { partitionName } from '../../../src/foundation/base/index.ts'
 import { Archive } from '../../../src/operations/backup/archive.ts'
 import { RecordCopier } from '../../../src/operations/backup/record-copier.ts'
 import { Scrubber } from '../../../src/operations/backup/scrubber.ts'

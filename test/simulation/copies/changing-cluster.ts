@@ -1,6 +1,5 @@
 /** Changes the topics, groups and queues of a cluster at random, and remembers when each change was acknowledged. */
 
-import { partitionName } from '../../../src/base/index.ts'
 import {
   alterShareOffsets,
   type Cluster,
@@ -11,7 +10,8 @@ import {
   deleteTopics,
   fetchRaw,
   TopicWriter,
-} from '../../../src/client/index.ts'
+} from '../../../src/client/engine/index.ts'
+import { partitionName } from '../../../src/foundation/base/index.ts'
 import { readGroups } from '../../../src/operations/copy/group-offsets.ts'
 import { ownSettingsOf, setGroupSettings } from '../../../src/operations/copy/group-settings.ts'
 import { endOffsets } from '../../../src/operations/copy/quiet.ts'

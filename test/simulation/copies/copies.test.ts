@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createTopics } from '../../../src/client/admin/topics.ts'
+import { createTopics } from '../../../src/client/engine/admin/topics.ts'
 import { endOffsets } from '../../../src/operations/copy/quiet.ts'
 import { Mirror } from '../../../src/operations/mirror/index.ts'
 import { History } from '../node/history.ts'

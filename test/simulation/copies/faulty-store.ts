@@ -1,4 +1,4 @@
-import { type ObjectStore, ObjectStoreError, type Platform } from '../../../src/platform/index.ts'
+import { type ObjectStore, ObjectStoreError, type Platform } from '../../../src/foundation/platform/index.ts'
 import { sleep } from '../node/world.ts'
 
 export type Objects = Map<string, { readonly content: Buffer; readonly modifiedMs: number }>

@@ -2,13 +2,14 @@
  * Two clusters and a store with faults. Two mirrors and a backup copy the source, and are killed at random. With an even
  * seed, a node of the source is cut off during the last writes, the promotion and the last backup.
  */
-import { RookeryError } from '../../../src/base/index.ts'
-import { createTopics } from '../../../src/client/admin/topics.ts'
-import type { Cluster } from '../../../src/client/index.ts'
+
+import { createTopics } from '../../../src/client/engine/admin/topics.ts'
+import type { Cluster } from '../../../src/client/engine/index.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
+import { ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Backup, restore } from '../../../src/operations/backup/index.ts'
 import { Mirror, promote } from '../../../src/operations/mirror/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { ErrorCode } from '../../../src/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
 import type { Server } from '../node/server.ts'

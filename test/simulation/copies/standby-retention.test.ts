@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { alterTopicSettings, deleteTopics } from '../../../src/client/index.ts'
+import { alterTopicSettings, deleteTopics } from '../../../src/client/engine/index.ts'
 import { Mirror } from '../../../src/operations/mirror/mirror.ts'
 import { onCutStage } from '../client/cut-stage.ts'
 

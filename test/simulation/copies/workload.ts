@@ -1,10 +1,11 @@
 /** The writers of the source, and a reader for any cluster. */
-import { partitionName } from '../../../src/base/index.ts'
-import { type Cluster, commitOffsets, expectNoError, fetchRaw } from '../../../src/client/index.ts'
+
+import { type Cluster, commitOffsets, expectNoError, fetchRaw } from '../../../src/client/engine/index.ts'
+import { partitionName } from '../../../src/foundation/base/index.ts'
+import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { readGroups } from '../../../src/operations/copy/group-offsets.ts'
 import { endOffsets } from '../../../src/operations/copy/quiet.ts'
 import { noBytes, wholeBatchesOf } from '../../../src/operations/copy/raw-fetch.ts'
-import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
 
 export const topic = 'orders'
 export const topicPartitions = [0, 1].map((partition) => ({ topic, partition }))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { type Platform, pause } from '../../../src/foundation/platform/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { startQuietCluster } from '../cluster/quiet-cluster.ts'
 

@@ -1,7 +1,7 @@
 /** How soon three nodes with default settings get over each fault, and that they then come to rest. In virtual time. */
 import { describe, expect, test } from 'vitest'
-import { connectCluster } from '../../../src/client/index.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { connectCluster } from '../../../src/client/engine/index.ts'
 import { controlPort, dataPort, ProbedCluster, voterIds } from '../cluster/probed-cluster.ts'
 
 const roles = ['a follower', 'the controller'] as const

@@ -1,8 +1,8 @@
 /** Faults of the machines under a cluster: name servers, NAT, late volumes, and replacements that lack a setting. */
 import { describe, expect, test } from 'vitest'
-import { formAnew } from '../../../src/control-plane/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { replaceFile } from '../../../src/platform/index.ts'
+import { formAnew } from '../../../src/control-plane/coordination/index.ts'
+import { replaceFile } from '../../../src/foundation/platform/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 import { simulatedNode } from '../node/server.ts'
 

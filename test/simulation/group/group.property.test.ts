@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { GroupMachine } from '../../../src/group/group-machine.ts'
-import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/group/index.ts'
+import { GroupMachine } from '../../../src/broker/coordinators/group/group-machine.ts'
+import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/broker/coordinators/group/index.ts'
 import { seriesLength } from '../../support/seeds.ts'
-import { Bench, good, type Reply } from '../../unit/group/bench.ts'
+import { Bench, good, type Reply } from '../../unit/broker/coordinators/group/bench.ts'
 
 type Action =
   | { readonly do: 'join'; readonly client: number; readonly keepId: boolean; readonly topics: number }

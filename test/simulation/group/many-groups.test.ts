@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import type { LeaderEpoch, Uuid } from '../../../src/base/index.ts'
-import { GroupCoordinator } from '../../../src/group/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { Metrics } from '../../../src/telemetry/index.ts'
+import { GroupCoordinator } from '../../../src/broker/coordinators/group/index.ts'
+import type { LeaderEpoch, Uuid } from '../../../src/foundation/base/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { Metrics } from '../../../src/foundation/telemetry/index.ts'
 import { until } from '../../support/condition.ts'
-import { MemoryStore, recordingLogger } from '../../unit/coordinator-runtime/support.ts'
-import { defaultConfig, good } from '../../unit/group/bench.ts'
+import { defaultConfig, good } from '../../unit/broker/coordinators/group/bench.ts'
+import { MemoryStore, recordingLogger } from '../../unit/broker/coordinators/runtime/support.ts'
 
 const groupCount = 5000
 const offsetsPerGroup = 20

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { DeadLetterWriter } from '../../../src/queue/dead-letter-writer.ts'
+import { DeadLetterWriter } from '../../../src/client/queue/dead-letter-writer.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { runJobs } from './run.ts'
 

@@ -2,21 +2,22 @@
  * The real queue and workers on three brokers, while workers and brokers are killed. Every job that was added must end as
  * done, failed or cancelled, and only the jobs that deserve it may fail.
  */
-import { RookeryError } from '../../../src/base/index.ts'
-import { Cluster, createTopics, QueueSurvey, wholeTopicScan } from '../../../src/client/index.ts'
-import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import type { AddOptions, Job, Queue, Worker } from '../../../src/queue/index.ts'
-import { openQueueOn } from '../../../src/queue/queue.ts'
-import { workOn } from '../../../src/queue/worker.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
+
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { loadSchedules } from '../../../src/broker/node/services/schedule-host.ts'
+import { Cluster, createTopics, QueueSurvey, wholeTopicScan } from '../../../src/client/engine/index.ts'
+import type { AddOptions, Job, Queue, Worker } from '../../../src/client/queue/index.ts'
+import { openQueueOn } from '../../../src/client/queue/queue.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { Site } from '../copies/site.ts'
 import { History } from '../node/history.ts'
 import { sleep } from '../node/world.ts'
 import { createSimulation, type Simulation } from '../platform/index.ts'
 
 // Virtual time would pass while the modules load.
-await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/config/index.ts')])
+await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/foundation/config/index.ts')])
 
 const faultsMs = 40_000
 const drainMs = 180_000

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { loadSchedules } from '../../../src/broker/node/services/schedule-host.ts'
 import {
   alterConfigs,
   createTopics,
@@ -7,12 +9,10 @@ import {
   groupSettingsOf,
   latest,
   listOffsets,
-} from '../../../src/client/index.ts'
-import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
-import type { Job, JobHandler, WorkOptions } from '../../../src/queue/index.ts'
-import { openQueueOn } from '../../../src/queue/queue.ts'
-import { workOn } from '../../../src/queue/worker.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
+} from '../../../src/client/engine/index.ts'
+import type { Job, JobHandler, WorkOptions } from '../../../src/client/queue/index.ts'
+import { openQueueOn } from '../../../src/client/queue/queue.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
 import { Site } from '../copies/site.ts'
 import { History } from '../node/history.ts'
 import { sleep } from '../node/world.ts'
@@ -20,7 +20,7 @@ import { createSimulation } from '../platform/index.ts'
 
 // `rookery/queue` in virtual time, where waits and rates are exact.
 
-await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/config/index.ts')])
+await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/foundation/config/index.ts')])
 
 /** A cluster with the topic `jobs`, which holds `jobCount` numbers. */
 async function setUp(jobCount: number, { nodes = 1 as 1 | 3, partitions = 1, settings = [] as string[] } = {}) {

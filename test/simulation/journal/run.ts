@@ -3,16 +3,16 @@
  * events, a second crash during the replay, and a check of what the logs hold afterwards.
  */
 import { deepStrictEqual, ok } from 'node:assert/strict'
-import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../../src/base/index.ts'
-import type { TopicConfig } from '../../../src/config/index.ts'
-import { HandlePool, type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
-import { buildBatch } from '../../../src/protocol/index.ts'
-import { Metrics } from '../../../src/telemetry/index.ts'
+import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../../src/foundation/base/index.ts'
+import type { TopicConfig } from '../../../src/foundation/config/index.ts'
+import { type Platform, pause } from '../../../src/foundation/platform/index.ts'
+import { buildBatch } from '../../../src/foundation/protocol/index.ts'
+import { Metrics } from '../../../src/foundation/telemetry/index.ts'
+import { HandlePool, type LogManager, type PartitionLog, StorageError } from '../../../src/storage/log/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { deleteBefore, truncateTo } from '../../support/storage/removals.ts'
 import { smallJournal } from '../../support/storage/small-journal.ts'
-import { drawing, openLogs, readAll, recordsOf, topicConfig } from '../../unit/log/support.ts'
+import { drawing, openLogs, readAll, recordsOf, topicConfig } from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const allChanges = ['truncate', 'recreate', 'deleteRecords', 'compact', 'move', 'fullDisk', 'lowSpace'] as const

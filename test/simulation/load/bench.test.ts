@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { pageOf } from '../../../src/cli/bench/page.ts'
 import { reportText } from '../../../src/cli/bench/report.ts'
-import { type Cluster, connectCluster } from '../../../src/client/index.ts'
+import { type Cluster, connectCluster } from '../../../src/client/engine/index.ts'
+import { apis, buildBatch, ErrorCode, openRecordBytes, readRecords } from '../../../src/foundation/protocol/index.ts'
 import { type BenchResult, isBenchResult, Load, runBench } from '../../../src/operations/bench/index.ts'
-import { apis, buildBatch, ErrorCode, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
 import { firstBatchOf, intercept, refusal } from '../client/producer-scene.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 

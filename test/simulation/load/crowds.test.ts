@@ -1,7 +1,7 @@
 /** An application and its followers beside a crowd that fills the leader's event loop. In virtual time. */
 import { expect, onTestFinished, test } from 'vitest'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { SessionConsumer, startQuietCluster } from '../cluster/quiet-cluster.ts'
 import { requestCosts } from '../cluster/request-costs.ts'
 import type { SimulatedHost } from '../platform/host.ts'

@@ -1,11 +1,19 @@
 import { describe, expect, test } from 'vitest'
-import type { LeaderEpoch, Offset } from '../../../src/base/index.ts'
-import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { buildBatch, type Codec } from '../../../src/protocol/index.ts'
+import type { LeaderEpoch, Offset } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
+import { buildBatch, type Codec } from '../../../src/foundation/protocol/index.ts'
+import type { LogManager, PartitionLog } from '../../../src/storage/log/index.ts'
 import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { deleteBefore, truncateTo } from '../../support/storage/removals.ts'
-import { directory, drawing, openLog, openLogs, readAll, recordsOf, replaceFiles } from '../../unit/log/support.ts'
+import {
+  directory,
+  drawing,
+  openLog,
+  openLogs,
+  readAll,
+  recordsOf,
+  replaceFiles,
+} from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const crashesPerSeed = 4

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../../src/base/index.ts'
-import { HandlePool, type LogManager, type PartitionLog } from '../../../src/log/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { BatchView } from '../../../src/protocol/index.ts'
+import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
+import { BatchView } from '../../../src/foundation/protocol/index.ts'
+import { HandlePool, type LogManager, type PartitionLog } from '../../../src/storage/log/index.ts'
 import { seedsOf, seriesLength } from '../../support/seeds.ts'
-import { deleteRecords, type Model, observe, truncate } from '../../unit/log/log-model.ts'
+import { deleteRecords, type Model, observe, truncate } from '../../unit/storage/log/log-model.ts'
 import {
   batchOf,
   drawing,
@@ -14,7 +14,7 @@ import {
   readAll,
   replaceFiles,
   topicConfig,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 /** Crashes in one run, each at a random moment of random work. */

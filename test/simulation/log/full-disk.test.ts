@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { PartitionLog } from '../../../src/log/index.ts'
-import { appended, batchOf, directory, openLog, openLogs, topicConfig } from '../../unit/log/support.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
+import { appended, batchOf, directory, openLog, openLogs, topicConfig } from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const mebibyte = 1 << 20

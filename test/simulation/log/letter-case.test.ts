@@ -1,6 +1,6 @@
 /** Topics whose names differ only by case, on disks that ignore it. */
 import { expect, test } from 'vitest'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { readPartition } from '../../support/clients/kafka-connection.ts'
 import { type QuietCluster, startQuietCluster } from '../cluster/quiet-cluster.ts'
 

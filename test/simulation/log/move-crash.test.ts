@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import type { LeaderEpoch } from '../../../src/base/index.ts'
-import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
-import type { FileHandle, Files, Platform } from '../../../src/platform/index.ts'
-import { BatchView } from '../../../src/protocol/index.ts'
+import type { LeaderEpoch } from '../../../src/foundation/base/index.ts'
+import type { FileHandle, Files, Platform } from '../../../src/foundation/platform/index.ts'
+import { BatchView } from '../../../src/foundation/protocol/index.ts'
+import type { LogManager, PartitionLog } from '../../../src/storage/log/index.ts'
 import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { deleteBefore } from '../../support/storage/removals.ts'
-import { deleteRecords, type Model, observe, truncate } from '../../unit/log/log-model.ts'
+import { deleteRecords, type Model, observe, truncate } from '../../unit/storage/log/log-model.ts'
 import {
   batchOf,
   drawing,
@@ -15,7 +15,7 @@ import {
   replaceFiles,
   topicConfig,
   topicId,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const paths = ['/data/a', '/data/b', '/data/c'] as const

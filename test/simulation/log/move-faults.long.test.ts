@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { type LeaderEpoch, type Uuid, zeroUuid } from '../../../src/base/index.ts'
-import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
-import { appended, batchOf, drawing, openLogs, readAll, topicConfig } from '../../unit/log/support.ts'
+import { type LeaderEpoch, type Uuid, zeroUuid } from '../../../src/foundation/base/index.ts'
+import type { LogManager, PartitionLog } from '../../../src/storage/log/index.ts'
+import { appended, batchOf, drawing, openLogs, readAll, topicConfig } from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const paths = ['/data/a', '/data/b', '/data/c'] as const

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import type { LeaderEpoch, Uuid } from '../../../src/base/index.ts'
-import { parseConfig } from '../../../src/config/index.ts'
-import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { pause, replaceFile } from '../../../src/platform/index.ts'
+import type { LeaderEpoch, Uuid } from '../../../src/foundation/base/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import { pause, replaceFile } from '../../../src/foundation/platform/index.ts'
+import { type LogManager, type PartitionLog, StorageError } from '../../../src/storage/log/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { deleteBefore, truncateTo } from '../../support/storage/removals.ts'
 import {
   appended,
@@ -15,7 +15,7 @@ import {
   readAll,
   recordsOf,
   topicConfig,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const [a, b, c] = ['/data/a', '/data/b', '/data/c'] as const

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { Offset } from '../../../src/base/index.ts'
-import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
+import type { Offset } from '../../../src/foundation/base/index.ts'
+import type { LogManager, PartitionLog } from '../../../src/storage/log/index.ts'
 import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { deleteBefore, startOverAt, truncateTo } from '../../support/storage/removals.ts'
-import { appended, batchOf, drawing, idempotent, type Keys, openLog, openLogs } from '../../unit/log/support.ts'
+import { appended, batchOf, drawing, idempotent, type Keys, openLog, openLogs } from '../../unit/storage/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const producerIds = [7, 8, 9]

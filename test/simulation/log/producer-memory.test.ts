@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { parseConfig } from '../../../src/config/index.ts'
-import { openLogManager, type PartitionLog } from '../../../src/log/index.ts'
-import { decodeProducerSnapshot } from '../../../src/log/producers/producer-snapshot.ts'
-import { HeapBudget, type HeapClient } from '../../../src/platform/index.ts'
-import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import { HeapBudget, type HeapClient } from '../../../src/foundation/platform/index.ts'
+import { Metrics, silentLogger } from '../../../src/foundation/telemetry/index.ts'
+import { openLogManager, type PartitionLog } from '../../../src/storage/log/index.ts'
+import { decodeProducerSnapshot } from '../../../src/storage/log/producers/producer-snapshot.ts'
 import { truncateTo } from '../../support/storage/removals.ts'
 import {
   append,
@@ -14,7 +14,7 @@ import {
   type Keys,
   openLog,
   readAll,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const flooder: HeapClient = { principal: 'User:a', address: '10.0.0.1', clientId: 'producer-1' }

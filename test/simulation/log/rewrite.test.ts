@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { contentOf, rewrite } from '../../../src/log/integrity/rewrite.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
-import { appended, batchOf, directory, openLog, openLogs, readAll, recordsOf } from '../../unit/log/support.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
+import { contentOf, rewrite } from '../../../src/storage/log/integrity/rewrite.ts'
+import { appended, batchOf, directory, openLog, openLogs, readAll, recordsOf } from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const segment = `${directory}/orders-0/00000000000000000000.log`

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { planCleaning } from '../../../src/log/cleaning/cleaning-plan.ts'
-import type { LogManager } from '../../../src/log/index.ts'
-import { scrubCheckMs } from '../../../src/log/integrity/scrubber.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { BatchView } from '../../../src/protocol/index.ts'
+import { BatchView } from '../../../src/foundation/protocol/index.ts'
+import { planCleaning } from '../../../src/storage/log/cleaning/cleaning-plan.ts'
+import type { LogManager } from '../../../src/storage/log/index.ts'
+import { scrubCheckMs } from '../../../src/storage/log/integrity/scrubber.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { truncateTo } from '../../support/storage/removals.ts'
 import { batchWithWrongHeader } from '../../support/storage/wrong-headers.ts'
 import {
@@ -17,7 +17,7 @@ import {
   openLogs,
   replaceFiles,
   topicConfig,
-} from '../../unit/log/support.ts'
+} from '../../unit/storage/log/support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const dayMs = 86_400_000

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import type { Offset } from '../../../src/base/index.ts'
-import type { PartitionLog } from '../../../src/log/index.ts'
-import { buildBatch, buildControlBatch } from '../../../src/protocol/index.ts'
+import type { Offset } from '../../../src/foundation/base/index.ts'
+import { buildBatch, buildControlBatch } from '../../../src/foundation/protocol/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
 import { scaled } from '../../support/scale.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { deleteBefore, truncateTo } from '../../support/storage/removals.ts'
-import { directory, drawing, openLog, openLogs } from '../../unit/log/support.ts'
-import { readCommitted } from '../../unit/log/transaction-support.ts'
+import { directory, drawing, openLog, openLogs } from '../../unit/storage/log/support.ts'
+import { readCommitted } from '../../unit/storage/log/transaction-support.ts'
 import { createSimulation } from '../platform/index.ts'
 
 /**

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { deferred } from '../../../src/base/index.ts'
-import { type Answer, type ConnectionFacts, KafkaServer } from '../../../src/network/index.ts'
-import { type LogFields, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { deferred } from '../../../src/foundation/base/index.ts'
+import { type Answer, type ConnectionFacts, KafkaServer } from '../../../src/foundation/network/index.ts'
+import { type LogFields, Metrics, silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { seriesLength } from '../../support/seeds.ts'
-import { frameOf, type MemorySocket, memoryPlatform, settled } from '../../unit/network/memory-network.ts'
+import { frameOf, type MemorySocket, memoryPlatform, settled } from '../../unit/foundation/network/memory-network.ts'
 
 const kib = 1024
 const limitBytes = 8192 * kib

@@ -1,4 +1,4 @@
-import { apis, ErrorCode, resourceTypes } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import type { Client } from './client.ts'
 import type { ListedTopic, SimulatedTopic } from './history.ts'
 import type { TopicPlan } from './scenario.ts'

@@ -1,5 +1,5 @@
-import { HandlePool, type LogManagerOptions, openLogManager, type PooledFile } from '../../../src/log/index.ts'
-import type { FileHandle, Files, OpenMode } from '../../../src/platform/index.ts'
+import type { FileHandle, Files, OpenMode } from '../../../src/foundation/platform/index.ts'
+import { HandlePool, type LogManagerOptions, openLogManager, type PooledFile } from '../../../src/storage/log/index.ts'
 import type { PlantedBug } from '../series.ts'
 import { overriding, withFiles, withLogs } from './overriding.ts'
 import type { RunOptions } from './run.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path/posix'
-import { highWatermarkFile, logStartFile, recoveryPointFile } from '../../../src/log/index.ts'
+import { highWatermarkFile, logStartFile, recoveryPointFile } from '../../../src/storage/log/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SimulatedDisk } from '../platform/disk.ts'
 

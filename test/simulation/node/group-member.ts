@@ -6,7 +6,7 @@ import {
   ErrorCode,
   encodeVersioned,
   type JoinGroupResponse,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { Client } from './client.ts'
 import type { SimulatedTopic } from './history.ts'
 import { commitOffset, fetchCommitted, findCoordinator } from './offsets.ts'

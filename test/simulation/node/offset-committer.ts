@@ -1,4 +1,4 @@
-import { ErrorCode } from '../../../src/protocol/index.ts'
+import { ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Client } from './client.ts'
 import type { SimulatedTopic } from './history.ts'
 import { commitOffset, fetchCommitted, findCoordinator } from './offsets.ts'

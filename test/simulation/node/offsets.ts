@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import type { Client } from './client.ts'
 import type { OffsetCommit } from './history.ts'
 

@@ -1,5 +1,5 @@
-import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
-import type { Files, Platform } from '../../../src/platform/index.ts'
+import type { Files, Platform } from '../../../src/foundation/platform/index.ts'
+import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/storage/log/index.ts'
 
 /** `target` with some of its methods replaced; the others run on `target` itself, private fields included. */
 export function overriding<T extends object>(target: T, overrides: Partial<T>): T {

@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { Client } from './client.ts'
 import { keyOf, type SentBatch, type SimulatedTopic } from './history.ts'

@@ -1,4 +1,11 @@
-import { apis, BatchView, checkBatch, ErrorCode, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
+import {
+  apis,
+  BatchView,
+  checkBatch,
+  ErrorCode,
+  openRecordBytes,
+  readRecords,
+} from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation, partitionKey } from '../checkers/checker.ts'
 import type { Client } from './client.ts'
 import type { SeenRecord, SimulatedTopic } from './history.ts'

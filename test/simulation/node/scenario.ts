@@ -1,5 +1,5 @@
-import type { Random } from '../../../src/platform/index.ts'
-import type { Codec } from '../../../src/protocol/index.ts'
+import type { Random } from '../../../src/foundation/platform/index.ts'
+import type { Codec } from '../../../src/foundation/protocol/index.ts'
 
 /** What a run is made of. All of it follows from the seed. */
 export interface Scenario {

@@ -1,5 +1,5 @@
-import { type DirectoryFiles, SharedDirectory } from '../../../src/log/index.ts'
-import { StepGate } from '../../../src/node/threads/step-gate.ts'
+import { StepGate } from '../../../src/broker/node/threads/step-gate.ts'
+import { type DirectoryFiles, SharedDirectory } from '../../../src/storage/log/index.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 

@@ -1,5 +1,5 @@
-import type { InlineParts, NodeOptions } from '../../../src/node/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
+import type { InlineParts, NodeOptions } from '../../../src/broker/node/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { inlineThreads } from '../../support/in-process/inline-threads.ts'
 import { Prng } from '../platform/prng.ts'
 

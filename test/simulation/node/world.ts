@@ -1,4 +1,4 @@
-import type { Random, Timers } from '../../../src/platform/index.ts'
+import type { Random, Timers } from '../../../src/foundation/platform/index.ts'
 import type { Simulation } from '../platform/index.ts'
 import type { History } from './history.ts'
 import type { Scenario } from './scenario.ts'

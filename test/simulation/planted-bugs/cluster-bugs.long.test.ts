@@ -1,5 +1,5 @@
 import { describe, test } from 'vitest'
-import { FencedWriter } from '../../../src/control-plane/zookeeper/fenced-writer.ts'
+import { FencedWriter } from '../../../src/control-plane/coordination/zookeeper/fenced-writer.ts'
 import { consumerBugs } from '../client/consumer-bugs.ts'
 import { producerBugs } from '../client/producer-bugs.ts'
 import { clusterBugs } from '../cluster/bugs.ts'

@@ -1,5 +1,5 @@
-import { FileContent } from '../../../src/platform/file-content.ts'
-import { diskBlockBytes } from '../../../src/platform/ports.ts'
+import { FileContent } from '../../../src/foundation/platform/file-content.ts'
+import { diskBlockBytes } from '../../../src/foundation/platform/ports.ts'
 import type { Prng } from './prng.ts'
 
 /**

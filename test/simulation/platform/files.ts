@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
-import { assert } from '../../../src/base/index.ts'
-import { DirectoryLockedError, FileError } from '../../../src/platform/errors.ts'
+import { assert } from '../../../src/foundation/base/index.ts'
+import { DirectoryLockedError, FileError } from '../../../src/foundation/platform/errors.ts'
 import type {
   DirectoryEntry,
   DirectoryLock,
@@ -8,7 +8,7 @@ import type {
   FileStat,
   Files,
   OpenMode,
-} from '../../../src/platform/ports.ts'
+} from '../../../src/foundation/platform/ports.ts'
 import type { SimulatedDisk } from './disk.ts'
 import type { DiskFile } from './disk-file.ts'
 import type { PageCache } from './page-cache.ts'

@@ -1,4 +1,4 @@
-import { RookeryError } from '../../../src/base/index.ts'
+import { RookeryError } from '../../../src/foundation/base/index.ts'
 import type { SimulatedEvent } from './event-queue.ts'
 import type { Scheduler } from './scheduler.ts'
 

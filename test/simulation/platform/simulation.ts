@@ -1,4 +1,4 @@
-import { assert, RookeryError } from '../../../src/base/index.ts'
+import { assert, RookeryError } from '../../../src/foundation/base/index.ts'
 import { SimulatedHost } from './host.ts'
 import { SimulatedNetwork } from './network.ts'
 import { Prng } from './prng.ts'

@@ -1,4 +1,4 @@
-import { Deque } from '../../../src/base/index.ts'
+import { Deque } from '../../../src/foundation/base/index.ts'
 import type { Process } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 

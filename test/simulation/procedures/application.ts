@@ -1,11 +1,12 @@
 /** A small service on the public client and queue. It starts anew after each procedure, as a real one would. */
-import { jobHeaders } from '../../../src/base/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
-import type { Client } from '../../../src/public-client/index.ts'
-import type { Job, Queue } from '../../../src/queue/index.ts'
-import { openQueueOn } from '../../../src/queue/queue.ts'
-import { workOn } from '../../../src/queue/worker.ts'
+
+import { connectOn } from '../../../src/client/api/client.ts'
+import type { Client } from '../../../src/client/api/index.ts'
+import type { Job, Queue } from '../../../src/client/queue/index.ts'
+import { openQueueOn } from '../../../src/client/queue/queue.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
+import { jobHeaders } from '../../../src/foundation/base/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { sleep } from '../node/world.ts'
 import { cronPeriodMs, type Judge } from './judge.ts'
 

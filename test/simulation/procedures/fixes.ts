@@ -9,7 +9,7 @@ interface Fix {
 
 export const fixes: Readonly<Record<string, Fix>> = {
   counters: {
-    file: 'src/controller/recovery/restored-metadata.ts',
+    file: 'src/control-plane/controller/recovery/restored-metadata.ts',
     text: 'if (!lacksPosition &&',
     without: 'if (true ||',
     property: /(records|groups|jobs|schedules) are kept|the application goes on/,
@@ -27,7 +27,7 @@ export const fixes: Readonly<Record<string, Fix>> = {
     property: /(groups|jobs|schedules) are kept|the application goes on/,
   },
   'retention-in-a-copy': {
-    file: 'src/retention/keep-reasons.ts',
+    file: 'src/broker/retention/keep-reasons.ts',
     text: 'if (mirror?.hasSource === true) return Promise',
     without: 'if (false) return Promise',
     property: /jobs are kept: Job old\d+ has not run/,
@@ -39,7 +39,7 @@ export const fixes: Readonly<Record<string, Fix>> = {
     property: /(records|jobs|schedules) are kept/,
   },
   cron: {
-    file: 'src/schedule/declarations.ts',
+    file: 'src/broker/schedule/declarations.ts',
     text: 'if (this.#byId.size === 0) return',
     without: 'return',
     property: /schedules are kept: .*cron@/,
@@ -51,13 +51,13 @@ export const fixes: Readonly<Record<string, Fix>> = {
     property: /(jobs|schedules) are kept: Job \S+ has not run/,
   },
   'worker-on-a-new-topic': {
-    file: 'src/queue/worker.ts',
+    file: 'src/client/queue/worker.ts',
     text: 'this.#onNewTopic(topic),',
     without: 'undefined,',
     property: /(jobs|schedules) are kept/,
   },
   'dead-letters': {
-    file: 'src/client/admin/failed-jobs.ts',
+    file: 'src/client/engine/admin/failed-jobs.ts',
     text: 'areOfOneJob(each, job.letter)',
     without: 'true',
     property: /jobs are kept: The failed job \S+ is not listed/,

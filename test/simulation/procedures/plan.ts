@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/platform/index.ts'
+import type { Random } from '../../../src/foundation/platform/index.ts'
 import { guarantees, type Procedure } from './guarantees.ts'
 
 const procedures = Object.keys(guarantees) as Procedure[]

@@ -1,7 +1,7 @@
 /** A sequence of procedures, with a whole application before and after each. Retention and compaction run all the time. */
-import { scanFailed } from '../../../src/client/admin/failed-jobs.ts'
-import { ClientError, type Cluster, type FetchedRecord, wholeTopicScan } from '../../../src/client/index.ts'
-import { QueueError } from '../../../src/queue/errors.ts'
+import { scanFailed } from '../../../src/client/engine/admin/failed-jobs.ts'
+import { ClientError, type Cluster, type FetchedRecord, wholeTopicScan } from '../../../src/client/engine/index.ts'
+import { QueueError } from '../../../src/client/queue/errors.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SeedOptions } from '../presets.ts'
 import type { Procedure } from './guarantees.ts'

@@ -1,8 +1,8 @@
-import { Cluster } from '../../../src/client/index.ts'
-import type { MetadataImage } from '../../../src/metadata/index.ts'
-import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
-import type { Platform, Random } from '../../../src/platform/index.ts'
-import { loadShareParts } from '../../../src/share/share-service.ts'
+import { loadShareParts } from '../../../src/broker/coordinators/share/share-service.ts'
+import { loadSchedules } from '../../../src/broker/node/services/schedule-host.ts'
+import { Cluster } from '../../../src/client/engine/index.ts'
+import type { MetadataImage } from '../../../src/control-plane/metadata/index.ts'
+import type { Platform, Random } from '../../../src/foundation/platform/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { Site } from '../copies/site.ts'
 import { History } from '../node/history.ts'
@@ -14,7 +14,7 @@ import type { Procedure } from './guarantees.ts'
 import { Judge } from './judge.ts'
 
 // A simulation cannot wait for an import.
-await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/config/index.ts')])
+await Promise.all([loadShareParts(), loadSchedules(), import('../../../src/foundation/config/index.ts')])
 
 const settings = [
   'log.retention.check.interval.ms=100',

@@ -1,4 +1,3 @@
-import type { Uuid } from '../../../src/base/index.ts'
 import {
   decodeMembership,
   type Entry,
@@ -11,7 +10,8 @@ import {
   type RaftLog,
   type Ready,
   type Term,
-} from '../../../src/raft/index.ts'
+} from '../../../src/control-plane/raft/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 
 /** What the checker sees of a node. */
 export interface Observed {

@@ -5,7 +5,7 @@ import {
   type Membership,
   RaftLog,
   type Term,
-} from '../../../src/raft/index.ts'
+} from '../../../src/control-plane/raft/index.ts'
 import { getOrMake } from '../checkers/checker.ts'
 import type { PlantedBug } from '../series.ts'
 import type { Mutation } from './simulator.ts'

@@ -1,4 +1,3 @@
-import type { Uuid } from '../../../src/base/index.ts'
 import {
   defaultRaftConfig,
   type HardState,
@@ -10,7 +9,8 @@ import {
   RaftLog,
   type Ready,
   type Term,
-} from '../../../src/raft/index.ts'
+} from '../../../src/control-plane/raft/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import { Prng } from '../platform/prng.ts'
 
 const ticksPerSecond = 20

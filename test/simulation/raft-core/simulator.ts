@@ -1,4 +1,3 @@
-import type { Uuid } from '../../../src/base/index.ts'
 import {
   defaultRaftConfig,
   type Entry,
@@ -15,7 +14,8 @@ import {
   type Snapshot,
   type SnapshotChunk,
   type Term,
-} from '../../../src/raft/index.ts'
+} from '../../../src/control-plane/raft/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import { Prng } from '../platform/prng.ts'
 import { Scheduler } from '../platform/scheduler.ts'
 import { Checker, InvariantViolation } from './checker.ts'

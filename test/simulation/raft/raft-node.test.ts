@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { zeroUuid } from '../../../src/base/index.ts'
 import {
   type LogIndex,
   type Message,
@@ -10,8 +9,9 @@ import {
   type RaftStorage,
   type RaftTransport,
   type Term,
-} from '../../../src/raft/index.ts'
-import { directoryOf, logger, Quorum, textsOf } from '../../unit/raft/quorum.ts'
+} from '../../../src/control-plane/raft/index.ts'
+import { zeroUuid } from '../../../src/foundation/base/index.ts'
+import { directoryOf, logger, Quorum, textsOf } from '../../unit/control-plane/raft/quorum.ts'
 import { Prng } from '../platform/prng.ts'
 
 describe('a node that is the only voter', () => {

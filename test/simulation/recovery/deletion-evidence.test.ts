@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { Cluster } from '../../../src/client/index.ts'
-import { listStrayLogs } from '../../../src/log/index.ts'
+import { Cluster } from '../../../src/client/engine/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { apis, coordinatorKeyTypes, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { logsInDirectories, planRefill, refill } from '../../../src/operations/refill/index.ts'
-import { apis, coordinatorKeyTypes, ErrorCode } from '../../../src/protocol/index.ts'
+import { listStrayLogs } from '../../../src/storage/log/index.ts'
 import { HandRunCluster, type HandRunOptions } from '../cluster/hand-run-cluster.ts'
 
 const limit = { timeoutMs: 20_000 }

@@ -1,8 +1,8 @@
 /** All brokers of a mirrored partition crash, and broker 2's log can no longer be opened. */
 import { expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { noLeader } from '../../../src/metadata/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { noLeader } from '../../../src/control-plane/metadata/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const mirrorSource = 'cluster/topic'

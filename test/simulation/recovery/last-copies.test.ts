@@ -1,7 +1,7 @@
 /** A replica that returns may have the last copy of acknowledged records. */
 import { describe, expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { contentOf } from '../bad-disks/damage.ts'
 import { HandRunCluster, type HandRunOptions } from '../cluster/hand-run-cluster.ts'

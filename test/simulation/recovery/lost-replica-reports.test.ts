@@ -1,6 +1,6 @@
 /** Situations from public reports about elections after damage, lost replicas and truncation. */
 import { expect, test } from 'vitest'
-import { noLeader } from '../../../src/metadata/index.ts'
+import { noLeader } from '../../../src/control-plane/metadata/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const segment = '/data/orders-0/00000000000000000000.log'

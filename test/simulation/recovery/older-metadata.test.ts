@@ -1,8 +1,8 @@
 /** The runbook for an older copy of the metadata, and the counters that logs, coordinators and clients remember. */
 import { expect, test } from 'vitest'
-import { type Cluster, createPartitions, createTopics, expectNoError } from '../../../src/client/index.ts'
-import { metadataLogFolder } from '../../../src/config/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import { type Cluster, createPartitions, createTopics, expectNoError } from '../../../src/client/engine/index.ts'
+import { metadataLogFolder } from '../../../src/foundation/config/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { SimulatedZooKeeper } from '../cluster/zookeeper.ts'
 import { Site } from '../copies/site.ts'
 import { logDirectory } from '../node/directory-watch.ts'

@@ -1,9 +1,9 @@
 /** An operator, or a job that cleans up old files, has removed or emptied small files in the log directories of all nodes. */
 import { describe, expect, test } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
-import { executeRepair, planRepair } from '../../../src/log/index.ts'
-import { noLeader } from '../../../src/metadata/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import { noLeader } from '../../../src/control-plane/metadata/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
+import { executeRepair, planRepair } from '../../../src/storage/log/index.ts'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 
 const idFile = '/data/orders-0/partition.metadata'

@@ -1,9 +1,9 @@
 /** The runbook "A majority is lost for good", and the slips that an operator can make in it. */
 import { expect, test } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { NodePeers } from '../../../src/control-plane/peers/node-peers.ts'
-import { rescueNoteOf } from '../../../src/metadata/index.ts'
-import { replaceFile } from '../../../src/platform/index.ts'
+import { NodePeers } from '../../../src/control-plane/coordination/peers/node-peers.ts'
+import { rescueNoteOf } from '../../../src/control-plane/metadata/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { replaceFile } from '../../../src/foundation/platform/index.ts'
 import { contentOf } from '../bad-disks/damage.ts'
 import { HandRunCluster, type HandRunOptions } from '../cluster/hand-run-cluster.ts'
 import { simulatedNode } from '../node/server.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
-import { MissedDeletions } from '../../../src/replication/follower/missed-deletions.ts'
+import { MissedDeletions } from '../../../src/broker/replication/follower/missed-deletions.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { readTable, TransactionalProducer, TransactionHistory, table } from '../../jepsen/transactions/index.ts'
 import { assembleCluster, untilWhole } from '../cluster/assembly.ts'
 import { replacing } from '../cluster/replacing.ts'

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { LocalLog } from '../../../src/log/local-log.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
-import { Partition } from '../../../src/replication/index.ts'
-import { SessionPartition } from '../../../src/replication/reads/fetch-session.ts'
+import { Partition } from '../../../src/broker/replication/index.ts'
+import { SessionPartition } from '../../../src/broker/replication/reads/fetch-session.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
+import { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { type QuietCluster, SessionConsumer, startQuietCluster } from '../cluster/quiet-cluster.ts'
 
 const oneThread = [1, 1, 1]

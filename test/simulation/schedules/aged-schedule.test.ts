@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { connectOn } from '../../../src/public-client/client.ts'
-import { openQueueOn } from '../../../src/queue/queue.ts'
-import { PendingRecords } from '../../../src/schedule/pending-records.ts'
+import { PendingRecords } from '../../../src/broker/schedule/pending-records.ts'
+import { connectOn } from '../../../src/client/api/client.ts'
+import { openQueueOn } from '../../../src/client/queue/queue.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { onStage } from '../stale/stage.ts'
 
 test('compaction soon removes delivered jobs, and a restart keeps the pending job and not the cancelled one', () =>

@@ -1,6 +1,6 @@
-import { AbortedRanges } from '../../../src/log/index.ts'
-import { PendingRecords } from '../../../src/schedule/pending-records.ts'
-import { ScheduleLog } from '../../../src/schedule/schedule-log.ts'
+import { PendingRecords } from '../../../src/broker/schedule/pending-records.ts'
+import { ScheduleLog } from '../../../src/broker/schedule/schedule-log.ts'
+import { AbortedRanges } from '../../../src/storage/log/index.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 

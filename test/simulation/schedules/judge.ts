@@ -1,4 +1,4 @@
-import type { KafkaRecord } from '../../../src/protocol/index.ts'
+import type { KafkaRecord } from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 
 const textOf = ({ headers }: KafkaRecord, name: string) =>

@@ -1,5 +1,5 @@
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { type ClusterOptions, untilWhole } from '../cluster/assembly.ts'
 import { runCluster } from '../cluster/run.ts'
 import { withoutRecords } from '../cluster/scenario.ts'

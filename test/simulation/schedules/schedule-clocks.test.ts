@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
 import { startQuietCluster } from '../cluster/quiet-cluster.ts'
 

@@ -1,6 +1,12 @@
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { transactionsTopic } from '../../../src/config/index.ts'
-import { apis, buildBatch, ErrorCode, type KafkaRecord, type RecordInput } from '../../../src/protocol/index.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
+import { transactionsTopic } from '../../../src/foundation/config/index.ts'
+import {
+  apis,
+  buildBatch,
+  ErrorCode,
+  type KafkaRecord,
+  type RecordInput,
+} from '../../../src/foundation/protocol/index.ts'
 import { recordsOf } from '../../support/clients/fetched-records.ts'
 import { createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'

@@ -1,5 +1,5 @@
-import { DeadLetters } from '../../../src/share/dead-letters.ts'
-import { SharePartition } from '../../../src/share/share-partition.ts'
+import { DeadLetters } from '../../../src/broker/coordinators/share/dead-letters.ts'
+import { SharePartition } from '../../../src/broker/coordinators/share/share-partition.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 import { lockMs } from './ledger.ts'

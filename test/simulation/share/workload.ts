@@ -1,9 +1,15 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import { shareStateTopic } from '../../../src/config/index.ts'
-import { partitionFor } from '../../../src/coordinator-runtime/index.ts'
-import { type KafkaClient, KafkaClientError } from '../../../src/network/index.ts'
-import { apis, buildBatch, coordinatorKeyTypes, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
-import { batchesOf } from '../../../src/share/record-selection.ts'
+import { partitionFor } from '../../../src/broker/coordinators/runtime/index.ts'
+import { batchesOf } from '../../../src/broker/coordinators/share/record-selection.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { shareStateTopic } from '../../../src/foundation/config/index.ts'
+import { type KafkaClient, KafkaClientError } from '../../../src/foundation/network/index.ts'
+import {
+  apis,
+  buildBatch,
+  coordinatorKeyTypes,
+  openRecordBytes,
+  readRecords,
+} from '../../../src/foundation/protocol/index.ts'
 import { type Delivered, ShareMember, type Verdict } from '../../support/groups/share-member.ts'
 import { configure, createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'

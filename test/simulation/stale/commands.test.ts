@@ -3,10 +3,10 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { remove as deleteQuotas } from '../../../src/cli/commands/quotas.ts'
 import { abort } from '../../../src/cli/commands/transactions.ts'
 import { add as addUser } from '../../../src/cli/commands/users.ts'
-import { retentionWarnings } from '../../../src/client/admin/retention-warnings.ts'
-import { alterQuotas, Cluster, listQuotas, setPassword } from '../../../src/client/index.ts'
+import { retentionWarnings } from '../../../src/client/engine/admin/retention-warnings.ts'
+import { alterQuotas, Cluster, listQuotas, setPassword } from '../../../src/client/engine/index.ts'
+import { replaceFile } from '../../../src/foundation/platform/index.ts'
 import { logsAtBrokers, planDiscard } from '../../../src/operations/refill/index.ts'
-import { replaceFile } from '../../../src/platform/index.ts'
 import { onStage, type Stage, transactions } from './stage.ts'
 
 const options = { timeout: 30, json: true, yes: true }

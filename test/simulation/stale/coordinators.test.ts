@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis, errorName } from '../../../src/protocol/index.ts'
+import { apis, errorName } from '../../../src/foundation/protocol/index.ts'
 import { classicMember } from './members.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 

@@ -1,13 +1,13 @@
 /** Members of the group `g`, whose coordinator is node 1. They subscribe to the topics `a`, `b` and `c`. */
 import { expect } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
-import { bytesOf } from '../../../src/group/record-bytes.ts'
+import { bytesOf } from '../../../src/broker/coordinators/group/record-bytes.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 import {
   apis,
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription,
   errorName,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import type { Stage } from './stage.ts'
 
 const partitionsOf = (letters: string) => [...letters].map((topic) => ({ topic, partitions: [0] }))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis, configOperations, errorName, resourceTypes } from '../../../src/protocol/index.ts'
+import { apis, configOperations, errorName, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import { offsets, onStage, type Stage } from './stage.ts'
 
 /** Node 1 is the group coordinator, and has no replica of the copy. So no promotion waits for that node. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { onStage, type Stage } from './stage.ts'
 
 test.each([

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { alterShareOffsets, Cluster } from '../../../src/client/index.ts'
-import { StorageError } from '../../../src/log/index.ts'
-import type { LocalLog } from '../../../src/log/local-log.ts'
-import { FileError } from '../../../src/platform/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
-import { workOn } from '../../../src/queue/worker.ts'
+import { alterShareOffsets, Cluster } from '../../../src/client/engine/index.ts'
+import { workOn } from '../../../src/client/queue/worker.ts'
+import { FileError } from '../../../src/foundation/platform/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
+import { StorageError } from '../../../src/storage/log/index.ts'
+import type { LocalLog } from '../../../src/storage/log/local-log.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 const often = ['log.retention.check.interval.ms=1000', 'log.initial.task.delay.ms=0', 'log.cleaner.backoff.ms=1000']

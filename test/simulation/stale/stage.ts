@@ -1,8 +1,8 @@
 /** Scripts of single requests to chosen nodes, for nodes that are cut off or late. Each topic has one partition. */
 import { expect } from 'vitest'
-import type { BrokerId } from '../../../src/base/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { pause } from '../../../src/platform/index.ts'
+import type { BrokerId } from '../../../src/foundation/base/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { pause } from '../../../src/foundation/platform/index.ts'
 import {
   type Api,
   type ApiMessage,
@@ -12,7 +12,7 @@ import {
   errorName,
   type MessageInput,
   readRecords,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { HandRunCluster, type HandRunOptions } from '../cluster/hand-run-cluster.ts'
 
 export const offsets = '__consumer_offsets'

@@ -1,6 +1,6 @@
 /** Commands beside a node that is cut off, an election, or a mirror that returns late. */
 import { describe, expect, test } from 'vitest'
-import { createAcls, deleteAcls, listAcls } from '../../../src/client/admin/acls/index.ts'
+import { createAcls, deleteAcls, listAcls } from '../../../src/client/engine/admin/acls/index.ts'
 import {
   alterTopicSettings,
   commitOffsets,
@@ -12,12 +12,12 @@ import {
   parseFroms,
   planReset,
   removeVoter,
-} from '../../../src/client/index.ts'
+} from '../../../src/client/engine/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { Backup, restore } from '../../../src/operations/backup/index.ts'
 import { listAllGroups } from '../../../src/operations/copy/index.ts'
 import { finishMove, forcePromotion, Mirror, mirrorStatus, promote } from '../../../src/operations/mirror/index.ts'
 import { confirmLayout, readLayout } from '../../../src/operations/rebalance/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { type CutStage, onCutStage } from '../client/cut-stage.ts'
 import { faultyStore, type Objects } from '../copies/faulty-store.ts'
 

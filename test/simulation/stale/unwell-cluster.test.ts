@@ -1,12 +1,12 @@
 /** Ordinary calls of clients and tools, while a node is cut off or dead, or while a coordinator moves. */
 import { expect, test } from 'vitest'
-import { createAcls } from '../../../src/client/admin/acls/index.ts'
-import { alterConfigs, alterQuotas, Cluster, deleteUser } from '../../../src/client/index.ts'
+import { confirmLeader } from '../../../src/broker/schema-registry/store-topic.ts'
+import { groupOffsets, resetOffsets } from '../../../src/client/api/groups.ts'
+import { createAcls } from '../../../src/client/engine/admin/acls/index.ts'
+import { alterConfigs, alterQuotas, Cluster, deleteUser } from '../../../src/client/engine/index.ts'
+import { apis, errorName } from '../../../src/foundation/protocol/index.ts'
 import { readClusterParts, unreadParts } from '../../../src/operations/backup/cluster-parts.ts'
 import { readGroups } from '../../../src/operations/copy/index.ts'
-import { apis, errorName } from '../../../src/protocol/index.ts'
-import { groupOffsets, resetOffsets } from '../../../src/public-client/groups.ts'
-import { confirmLeader } from '../../../src/registry/store-topic.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 function connect({ platform }: Stage, bootstrapServers: string, isService = true): Promise<Cluster> {

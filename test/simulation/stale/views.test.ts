@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Cluster, UnconfirmedViewError } from '../../../src/client/index.ts'
+import { Cluster, UnconfirmedViewError } from '../../../src/client/engine/index.ts'
 import { onStage } from './stage.ts'
 
 test('of two halves of a cluster, only the one with the controller confirms its view', () =>

@@ -1,4 +1,4 @@
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { requestCosts } from '../cluster/request-costs.ts'
 import type { Workload } from '../cluster/workloads.ts'
 import type { ClusterWorld } from '../cluster/world.ts'

@@ -1,6 +1,6 @@
 /** Features of the swarm that change how records reach the disks. */
-import { OpenCommit } from '../../../src/log/journal/journal.ts'
-import { JournaledLog } from '../../../src/log/journal/journaled-log.ts'
+import { OpenCommit } from '../../../src/storage/log/journal/journal.ts'
+import { JournaledLog } from '../../../src/storage/log/journal/journaled-log.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { Workload } from '../cluster/workloads.ts'
 import type { ClusterWorld } from '../cluster/world.ts'

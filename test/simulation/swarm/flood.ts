@@ -1,5 +1,5 @@
-import { partitionFor } from '../../../src/coordinator-runtime/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { partitionFor } from '../../../src/broker/coordinators/runtime/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { Workload } from '../cluster/workloads.ts'
 import type { ClusterWorld } from '../cluster/world.ts'

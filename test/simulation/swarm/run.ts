@@ -3,7 +3,7 @@
  * Few things at once reach deeper than everything at once, and any two meet within some dozen seeds.
  */
 
-import { loadTiering } from '../../../src/node/tiering/tiering-loading.ts'
+import { loadTiering } from '../../../src/broker/node/tiering/tiering-loading.ts'
 import { type Guarantee, ServiceWorkload, serviceSettings } from '../client/service.ts'
 import type { ClusterOptions } from '../cluster/assembly.ts'
 import { runCluster } from '../cluster/run.ts'

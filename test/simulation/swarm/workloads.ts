@@ -1,5 +1,5 @@
-import { metadataVersion } from '../../../src/metadata/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { metadataVersion } from '../../../src/control-plane/metadata/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { topicPartitionsOf, type Workload } from '../cluster/workloads.ts'
 import type { ClusterWorld } from '../cluster/world.ts'
 import { createTopic } from '../node/admin.ts'

@@ -1,6 +1,6 @@
-import { deferred } from '../../../src/base/index.ts'
-import { type ObjectStore, ObjectStoreError, type Platform } from '../../../src/platform/index.ts'
-import { type SliceName, sliceNameOf } from '../../../src/tiered/slices/index.ts'
+import { deferred } from '../../../src/foundation/base/index.ts'
+import { type ObjectStore, ObjectStoreError, type Platform } from '../../../src/foundation/platform/index.ts'
+import { type SliceName, sliceNameOf } from '../../../src/storage/tiered/slices/index.ts'
 import { faultyStore, type Objects } from '../copies/faulty-store.ts'
 import type { Prng } from '../platform/prng.ts'
 

@@ -1,8 +1,8 @@
-import { ReplicaTiering } from '../../../src/replication/tiering/replica-tiering.ts'
-import { Catalog } from '../../../src/tiered/catalog.ts'
+import { ReplicaTiering } from '../../../src/broker/replication/tiering/replica-tiering.ts'
+import { Catalog } from '../../../src/storage/tiered/catalog.ts'
 
-import { UploadedPartition } from '../../../src/tiered/uploaded-partition.ts'
-import { Uploader } from '../../../src/tiered/uploader.ts'
+import { UploadedPartition } from '../../../src/storage/tiered/uploaded-partition.ts'
+import { Uploader } from '../../../src/storage/tiered/uploader.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 import type { TieredStep } from './run.ts'

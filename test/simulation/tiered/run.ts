@@ -3,7 +3,7 @@
  * run transactions and read. Then every acknowledged record is read from the log start, at both isolation levels and by a
  * share group. `watch.ts` names the invariants.
  */
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import type { Machine } from '../cluster/machine.ts'
 import { type ScriptOptions, topic } from '../cluster/script.ts'
 import { logDirectory } from '../node/directory-watch.ts'

@@ -1,5 +1,6 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import { shareStateTopic, transactionsTopic } from '../../../src/config/index.ts'
+import { batchesOf } from '../../../src/broker/coordinators/share/record-selection.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import { shareStateTopic, transactionsTopic } from '../../../src/foundation/config/index.ts'
 import {
   apis,
   type BatchOptions,
@@ -10,8 +11,7 @@ import {
   openRecordBytes,
   readMarker,
   readRecords,
-} from '../../../src/protocol/index.ts'
-import { batchesOf } from '../../../src/share/record-selection.ts'
+} from '../../../src/foundation/protocol/index.ts'
 import { all, ShareMember } from '../../support/groups/share-member.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { topic } from '../cluster/script.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { offsetsTopic, transactionsTopic } from '../../../src/config/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
-import type { Partition } from '../../../src/replication/index.ts'
+import type { Partition } from '../../../src/broker/replication/index.ts'
+import { offsetsTopic, transactionsTopic } from '../../../src/foundation/config/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import {
   fetchCommitted,
   ledger,

@@ -1,5 +1,10 @@
-import type { TlsIdentity } from '../../../src/platform/index.ts'
-import { loadGrpcNetwork, type PeerGuard, type PeerLogins, type RpcChannel } from '../../../src/rpc/index.ts'
+import {
+  loadGrpcNetwork,
+  type PeerGuard,
+  type PeerLogins,
+  type RpcChannel,
+} from '../../../src/control-plane/rpc/index.ts'
+import type { TlsIdentity } from '../../../src/foundation/platform/index.ts'
 
 export interface PeerCredentials {
   readonly tls?: TlsIdentity | undefined

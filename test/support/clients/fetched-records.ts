@@ -1,5 +1,10 @@
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { type AbortedTransactions, batchesOf, type Slice, slicesOf } from '../../../src/client/consumer/batches.ts'
+import {
+  type AbortedTransactions,
+  batchesOf,
+  type Slice,
+  slicesOf,
+} from '../../../src/client/engine/consumer/batches.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
 
 /** All records of fetched bytes, without markers and aborted records. */
 export function recordsOf(bytes: Buffer, partition: TopicPartition, aborted: AbortedTransactions = null): Slice {

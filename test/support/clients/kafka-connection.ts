@@ -1,5 +1,5 @@
-import { type ClientSecurity, KafkaClient } from '../../../src/network/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { type ClientSecurity, KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import {
   apis,
   BatchView,
@@ -10,7 +10,7 @@ import {
   type KafkaRecord,
   openRecordBytes,
   readRecords,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 
 const platform = createRealPlatform()
 

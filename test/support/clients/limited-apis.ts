@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest'
-import { BrokerConnection } from '../../../src/client/connection.ts'
-import type { ApiMessage, MessageType } from '../../../src/protocol/index.ts'
+import { BrokerConnection } from '../../../src/client/engine/connection.ts'
+import type { ApiMessage, MessageType } from '../../../src/foundation/protocol/index.ts'
 
 /** The newest version of each API, by key, as Apache Kafka 2.4.1 reported them. */
 export const kafka24Versions = [

@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, type BatchOptions, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, type BatchOptions, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 
 /** Appends one batch, with acks=-1 unless told otherwise; resolves with its base offset. Throws `ProduceError` for an error code. */
 export async function produceBatch(

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, ErrorCode, errorByCode, errorName } from '../../../src/protocol/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, ErrorCode, errorByCode, errorName } from '../../../src/foundation/protocol/index.ts'
 
 const timeoutMs = 30_000
 const topicResource = 2

@@ -1,7 +1,7 @@
 /** Requests that each add one unit of some state to a broker. `id` makes the names differ. They resolve with the error code. */
 import { createHash } from 'node:crypto'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 import { creationOf, quotaEntry } from '../security/acls.ts'
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks'
-import { apis, buildBatch } from '../../../src/protocol/index.ts'
+import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'
 import { type HeldUp, watchHeldUp } from '../held-up.ts'
 import { startProgram } from '../processes/programs.ts'
 import { connect } from './kafka-connection.ts'

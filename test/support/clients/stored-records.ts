@@ -1,5 +1,12 @@
-import { partitionName } from '../../../src/base/index.ts'
-import { type Cluster, earliest, type FetchedRecord, Fetcher, latest, listOffsets } from '../../../src/client/index.ts'
+import {
+  type Cluster,
+  earliest,
+  type FetchedRecord,
+  Fetcher,
+  latest,
+  listOffsets,
+} from '../../../src/client/engine/index.ts'
+import { partitionName } from '../../../src/foundation/base/index.ts'
 
 /** The committed records of a topic by partition and offset, once no transaction is open. `cluster` has `read_committed`. */
 export async function storedRecords(cluster: Cluster, topic: string): Promise<FetchedRecord[]> {

@@ -1,6 +1,11 @@
-import { type Answer, type ConnectionFacts, KafkaServer, type RequestHandler } from '../../../src/network/index.ts'
-import type { Platform } from '../../../src/platform/index.ts'
-import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import {
+  type Answer,
+  type ConnectionFacts,
+  KafkaServer,
+  type RequestHandler,
+} from '../../../src/foundation/network/index.ts'
+import type { Platform } from '../../../src/foundation/platform/index.ts'
+import { Metrics, silentLogger } from '../../../src/foundation/telemetry/index.ts'
 
 /** A handler without state for each connection. */
 export interface StatelessHandler extends Omit<RequestHandler, 'open' | 'isChange'> {

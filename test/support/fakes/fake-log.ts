@@ -1,4 +1,4 @@
-import type { LeaderEpoch, Offset, Uuid } from '../../../src/base/index.ts'
+import type { LeaderEpoch, Offset, Uuid } from '../../../src/foundation/base/index.ts'
 import type {
   AppendResult,
   LogDisk,
@@ -6,7 +6,7 @@ import type {
   LogRemoval,
   PartitionLog,
   ReadResult,
-} from '../../../src/log/index.ts'
+} from '../../../src/storage/log/index.ts'
 
 /**
  * A log whose syncs end when the test says so. Each "batch" is a buffer that stands for one record per byte; nothing is

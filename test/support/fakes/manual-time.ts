@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '../../../src/platform/index.ts'
+import type { Clock, Timer, Timers } from '../../../src/foundation/platform/index.ts'
 
 /** A clock and timers that move only when the test says so. */
 export class ManualTime implements Clock, Timers {

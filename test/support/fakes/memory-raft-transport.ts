@@ -1,4 +1,4 @@
-import type { Message, NodeId, RaftReceiver, RaftTransport } from '../../../src/raft/index.ts'
+import type { Message, NodeId, RaftReceiver, RaftTransport } from '../../../src/control-plane/raft/index.ts'
 
 /** Joins Raft nodes in one process: a message arrives in a later microtask, unless its link is cut or an end is gone. */
 export class RaftTransportHub {

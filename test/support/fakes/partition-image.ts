@@ -1,11 +1,11 @@
-import type { ProducerId } from '../../../src/base/index.ts'
 import {
   emptyImage,
   type MetadataDelta,
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
-} from '../../../src/metadata/index.ts'
+} from '../../../src/control-plane/metadata/index.ts'
+import type { ProducerId } from '../../../src/foundation/base/index.ts'
 
 /** The part of a partition that nothing happens to: no reassignment, no replica outside the ISR that may lead. */
 export const settledReplicas: Pick<

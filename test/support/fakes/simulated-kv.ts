@@ -1,15 +1,15 @@
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { Packr } from 'msgpackr'
-import type { RaftStorageRequest } from '../../../src/node/index.ts'
-import { FileError, type FileHandle, type Files } from '../../../src/platform/index.ts'
+import type { RaftStorageRequest } from '../../../src/broker/node/index.ts'
 import {
   type KeyValueOperation,
   type KeyValueStore,
   MemoryStore,
   openDurableStorage,
   RaftStorageError,
-} from '../../../src/raft/index.ts'
+} from '../../../src/control-plane/raft/index.ts'
+import { FileError, type FileHandle, type Files } from '../../../src/foundation/platform/index.ts'
 
 const packr = new Packr({ useRecords: false, variableMapSize: true })
 const headerBytes = 8

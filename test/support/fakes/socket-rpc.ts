@@ -1,5 +1,3 @@
-import { messageOf } from '../../../src/base/index.ts'
-import { type Network, NetworkError, type Platform, type Socket } from '../../../src/platform/index.ts'
 import {
   type CallMethod,
   type RpcChannel,
@@ -12,7 +10,9 @@ import {
   type RpcStreamHandlers,
   type RpcTarget,
   type StreamMethod,
-} from '../../../src/rpc/index.ts'
+} from '../../../src/control-plane/rpc/index.ts'
+import { messageOf } from '../../../src/foundation/base/index.ts'
+import { type Network, NetworkError, type Platform, type Socket } from '../../../src/foundation/platform/index.ts'
 
 /** A frame: 4 bytes length of what follows, 1 byte kind, the content. The first names the method. */
 const frameKinds = { open: 0, message: 1, end: 2, error: 3 } as const

@@ -1,11 +1,11 @@
 import { gzipSync } from 'node:zlib'
-import { servedApis } from '../../../src/api/registry.ts'
-import { zeroUuid } from '../../../src/base/index.ts'
-import { crc32c } from '../../../src/protocol/checksums/crc32c.ts'
-import type { ApiMessage } from '../../../src/protocol/encoding/message.ts'
-import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
-import { inRange } from '../../../src/protocol/encoding/versions.ts'
-import { buildBatch, type Codec, encodeRequest, type MessageInput } from '../../../src/protocol/index.ts'
+import { servedApis } from '../../../src/broker/api/registry.ts'
+import { zeroUuid } from '../../../src/foundation/base/index.ts'
+import { crc32c } from '../../../src/foundation/protocol/checksums/crc32c.ts'
+import type { ApiMessage } from '../../../src/foundation/protocol/encoding/message.ts'
+import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
+import { inRange } from '../../../src/foundation/protocol/encoding/versions.ts'
+import { buildBatch, type Codec, encodeRequest, type MessageInput } from '../../../src/foundation/protocol/index.ts'
 
 /** A small generator of reproducible choices (mulberry32). */
 export class Choices {

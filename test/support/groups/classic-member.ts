@@ -1,9 +1,9 @@
-import type { TopicPartition } from '../../../src/base/index.ts'
-import { ClassicProtocol } from '../../../src/client/consumer/classic-protocol.ts'
-import { Coordinator } from '../../../src/client/consumer/coordinator.ts'
-import { commitPositions } from '../../../src/client/consumer/group-offsets.ts'
-import { Subscription } from '../../../src/client/consumer/index.ts'
-import type { Cluster } from '../../../src/client/index.ts'
+import { ClassicProtocol } from '../../../src/client/engine/consumer/classic-protocol.ts'
+import { Coordinator } from '../../../src/client/engine/consumer/coordinator.ts'
+import { commitPositions } from '../../../src/client/engine/consumer/group-offsets.ts'
+import { Subscription } from '../../../src/client/engine/consumer/index.ts'
+import type { Cluster } from '../../../src/client/engine/index.ts'
+import type { TopicPartition } from '../../../src/foundation/base/index.ts'
 
 /** The client's classic protocol, one step at a time. It sends nothing by itself. */
 export class ClassicMember implements Disposable {

@@ -1,8 +1,8 @@
 /** Workers of a share group whose every step a test decides. */
 import { onTestFinished } from 'vitest'
-import { Cluster, fetchShareOffsets } from '../../../src/client/index.ts'
-import { ShareConsumer } from '../../../src/client/share/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { Cluster, fetchShareOffsets } from '../../../src/client/engine/index.ts'
+import { ShareConsumer } from '../../../src/client/engine/share/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { until } from '../condition.ts'
 
 interface Address {

@@ -1,4 +1,4 @@
-import type { Uuid } from '../../../src/base/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
 
 type Partitions = readonly { readonly topicId: Uuid; readonly partitions: readonly number[] }[]
 

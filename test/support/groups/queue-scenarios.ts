@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { CompressionTypes } from 'kafkajs'
 import { type TestContext, test } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import type { Job, JobHandler, openQueue, Worker, WorkOptions, work } from '../../../src/queue.ts'
 import { until } from '../condition.ts'
 import { jobValues, QueueAdmin } from './queues.ts'

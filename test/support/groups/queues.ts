@@ -1,7 +1,7 @@
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { alterConfigs, Cluster, createTopics, TopicWriter } from '../../../src/client/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis } from '../../../src/protocol/index.ts'
+import { alterConfigs, Cluster, createTopics, TopicWriter } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 
 type Settings = Readonly<Record<string, string | number | boolean>>

@@ -1,5 +1,5 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 
 /** A member that joined a group alone and was given its assignment; it says nothing more by itself. */

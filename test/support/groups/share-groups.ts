@@ -1,5 +1,11 @@
-import type { ClientSecurity, KafkaClient } from '../../../src/network/index.ts'
-import { type Api, type ApiMessage, apis, type MessageInput, type MessageType } from '../../../src/protocol/index.ts'
+import type { ClientSecurity, KafkaClient } from '../../../src/foundation/network/index.ts'
+import {
+  type Api,
+  type ApiMessage,
+  apis,
+  type MessageInput,
+  type MessageType,
+} from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../clients/kafka-connection.ts'
 import { until } from '../condition.ts'
 

@@ -1,5 +1,6 @@
-import type { Uuid } from '../../../src/base/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
+import { batchesOf } from '../../../src/broker/coordinators/share/record-selection.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import {
   acknowledgeTypes,
   apis,
@@ -10,8 +11,7 @@ import {
   readRecords,
   type ShareFetchRequest,
   type ShareFetchResponse,
-} from '../../../src/protocol/index.ts'
-import { batchesOf } from '../../../src/share/record-selection.ts'
+} from '../../../src/foundation/protocol/index.ts'
 
 export type Verdict = keyof typeof acknowledgeTypes
 /** Verdicts by offset. */

@@ -1,4 +1,4 @@
-import { Deque } from '../../../src/base/index.ts'
+import { Deque } from '../../../src/foundation/base/index.ts'
 import type {
   GroupMember,
   GroupProgram,
@@ -6,7 +6,7 @@ import type {
   Platform,
   ThreadGroups,
   ThreadPort,
-} from '../../../src/platform/index.ts'
+} from '../../../src/foundation/platform/index.ts'
 
 export interface InlineThreadsOptions {
   /** Time that the next message takes. Messages between two members keep their order. 0 by default. */

@@ -1,4 +1,4 @@
-import { type NodeOptions, type RunningNode, startNode as startRealNode } from '../../../src/node/index.ts'
+import { type NodeOptions, type RunningNode, startNode as startRealNode } from '../../../src/broker/node/index.ts'
 import { testThreadCount } from '../vitest/test-threads.ts'
 import { inlineThreads } from './inline-threads.ts'
 

@@ -9,8 +9,8 @@
  * The cloud benchmark adds a network with delay, and disks with caps. The caller makes an adapter, and ends it.
  */
 import { join } from 'node:path'
-import type { ClientSecurity, KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { ClientSecurity, KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../clients/kafka-connection.ts'
 import { until } from '../condition.ts'
 import { temporaryFolder } from '../temporary-folder.ts'

@@ -1,4 +1,4 @@
-import type { KafkaClient } from '../../../src/network/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { connect } from '../clients/kafka-connection.ts'
 import { createTopics, findCoordinators, makeMany, range, stateTopic, surely } from '../clients/state-makers.ts'
 import { Scraped } from '../http/scraped.ts'

@@ -1,4 +1,4 @@
-import type { AnyJson } from '../../../src/base/index.ts'
+import type { AnyJson } from '../../../src/foundation/base/index.ts'
 import { Prng } from '../../simulation/platform/prng.ts'
 
 /** Picks one of the options for a place in a schema. */

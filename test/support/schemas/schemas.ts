@@ -3,7 +3,7 @@ import {
   type SchemaSource,
   type SchemaTaskResult,
   type SchemaType,
-} from '../../../src/schemas/index.ts'
+} from '../../../src/foundation/schemas/index.ts'
 
 /** Runs its tasks on the test's own thread. */
 export const engine = createSchemaEngine({ run: async (task, input) => task.run(input) })

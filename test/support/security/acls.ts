@@ -1,4 +1,4 @@
-import { type AclBinding, aclCodes, clusterResourceName } from '../../../src/protocol/index.ts'
+import { type AclBinding, aclCodes, clusterResourceName } from '../../../src/foundation/protocol/index.ts'
 
 export const standardAuthorizer = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 

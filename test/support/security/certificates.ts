@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createRealPlatform, type TlsConfig, type TlsIdentity } from '../../../src/platform/index.ts'
-import { loadTls } from '../../../src/rpc/index.ts'
+import { loadTls } from '../../../src/control-plane/rpc/index.ts'
+import { createRealPlatform, type TlsConfig, type TlsIdentity } from '../../../src/foundation/platform/index.ts'
 
 /** A CA in a folder, made with openssl. */
 export interface Authority {

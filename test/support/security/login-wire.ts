@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { FrameReader } from '../../../src/network/frame-reader.ts'
+import { FrameReader } from '../../../src/foundation/network/frame-reader.ts'
 import {
   type Api,
   type ApiMessage,
@@ -10,7 +10,7 @@ import {
   type MessageType,
   Reader,
   readResponseHeader,
-} from '../../../src/protocol/index.ts'
+} from '../../../src/foundation/protocol/index.ts'
 
 export function requestFrame<Request extends ApiMessage>(
   api: Api<Request>,

@@ -2,9 +2,9 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, type SaslCredentials, saltPassword, scramMechanisms } from '../../../src/protocol/index.ts'
+import { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, type SaslCredentials, saltPassword, scramMechanisms } from '../../../src/foundation/protocol/index.ts'
 
 const modules = 'org.apache.kafka.common.security'
 export const plainModule = `${modules}.plain.PlainLoginModule required`

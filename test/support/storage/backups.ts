@@ -1,10 +1,10 @@
 /** The check that a backup under load restores, for any kind of store. */
 
 import { expect, onTestFinished } from 'vitest'
-import { commitOffsets } from '../../../src/client/index.ts'
+import { commitOffsets } from '../../../src/client/engine/index.ts'
+import { createRealPlatform, openObjectStore } from '../../../src/foundation/platform/index.ts'
 import { startBroker, startCluster } from '../../../src/index.ts'
 import { Backup, type BackupResult } from '../../../src/operations/backup/index.ts'
-import { createRealPlatform, openObjectStore } from '../../../src/platform/index.ts'
 import { Clients } from '../../smoke/clients.ts'
 import { until } from '../condition.ts'
 import { rookeryInProcess } from '../in-process/rookery-in-process.ts'

@@ -1,7 +1,7 @@
 /** Unusual forms in which a producer can compress records, and what a leader must do with each. */
 import { constants, crc32, gzipSync, zstdCompressSync } from 'node:zlib'
 import lz4 from 'lz4-napi'
-import { BatchView, batchHeaderBytes, type Codec, codecId, compress } from '../../../src/protocol/index.ts'
+import { BatchView, batchHeaderBytes, type Codec, codecId, compress } from '../../../src/foundation/protocol/index.ts'
 
 type Pack = (bytes: Buffer) => Buffer
 

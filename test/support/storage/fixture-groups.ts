@@ -1,7 +1,7 @@
 /** The consumer group and the share group of a data fixture, for releases that have them. */
-import type { Uuid } from '../../../src/base/index.ts'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode, jobOutcomes, resourceTypes } from '../../../src/protocol/index.ts'
+import type { Uuid } from '../../../src/foundation/base/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode, jobOutcomes, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 import { batchesFor, ShareMember } from '../groups/share-member.ts'
 

@@ -1,11 +1,11 @@
 /** Mirrors in this process. */
 
 import { onTestFinished } from 'vitest'
-import { Cluster, describeTopicSettings, expectNoError } from '../../../src/client/index.ts'
+import { Cluster, describeTopicSettings, expectNoError } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, resourceTypes } from '../../../src/foundation/protocol/index.ts'
 import { setTopicSettings } from '../../../src/operations/copy/target-topics.ts'
 import { Mirror, type MirrorOptions } from '../../../src/operations/mirror/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, resourceTypes } from '../../../src/protocol/index.ts'
 
 interface Address {
   readonly bootstrapServers: string

@@ -1,5 +1,5 @@
-import { assert, type Offset } from '../../../src/base/index.ts'
-import type { PartitionLog } from '../../../src/log/index.ts'
+import { assert, type Offset } from '../../../src/foundation/base/index.ts'
+import type { PartitionLog } from '../../../src/storage/log/index.ts'
 
 /** Commits the records below `offset`, and deletes them as DeleteRecords does. */
 export async function deleteBefore(log: PartitionLog, offset: Offset): Promise<void> {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest'
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 import { rookeryInProcess } from '../in-process/rookery-in-process.ts'
 import { ClusterProcesses } from '../processes/cluster-processes.ts'

@@ -1,4 +1,4 @@
-import { BatchView, buildBatch, type Codec } from '../../../src/protocol/index.ts'
+import { BatchView, buildBatch, type Codec } from '../../../src/foundation/protocol/index.ts'
 
 /** The `maxTimestamp` that a faulty producer sends, given the timestamps of its records. */
 export const wrongHeaders = {

@@ -3,7 +3,7 @@ import { join, posix, relative, sep } from 'node:path'
 
 /** One TypeScript file, read as text: enough to check imports and names, without a compiler. */
 export interface SourceFile {
-  /** From the root of the repository, with slashes: `src/log/index.ts`. */
+  /** From the root of the repository, with slashes: `src/storage/log/index.ts`. */
   readonly path: string
   readonly text: string
   /** `text` with every comment blanked out; lines stay where they are. */

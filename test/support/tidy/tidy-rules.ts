@@ -8,52 +8,53 @@ export interface Findings {
   readonly violations: readonly string[]
 }
 
-/** The row of each folder under src; an import points to a lower row. */
-const rows: Readonly<Record<string, number>> = {
-  'vitest.ts': 14,
-  'index.ts': 13,
-  'queue.ts': 13,
-  'client.ts': 13,
-  cli: 12,
-  embedding: 12,
-  http: 11,
-  registry: 11,
-  node: 10,
-  api: 8,
-  schedule: 8,
-  group: 7,
-  share: 7,
-  transaction: 7,
-  'coordinator-runtime': 6,
-  retention: 6,
-  replication: 5,
-  queue: 5,
-  'public-client': 5,
-  operations: 5,
-  'control-plane': 5,
-  controller: 4,
-  security: 4,
-  tiered: 4,
-  client: 4,
-  metadata: 3,
-  log: 3,
-  raft: 3,
-  network: 3,
-  rpc: 3,
-  cron: 3,
-  protocol: 2,
-  schemas: 2,
-  config: 2,
-  telemetry: 2,
-  platform: 1,
-  base: 0,
+/** Rows from the top. An import points to a lower row, and never sideways. */
+type Rows = readonly (readonly string[])[]
+
+/** The package's entry points, and the parts of src. */
+const partRows: Rows = [
+  ['vitest.ts'],
+  ['index.ts', 'client.ts', 'queue.ts'],
+  ['cli', 'embedding'],
+  ['broker'],
+  ['operations'],
+  ['client', 'control-plane'],
+  ['storage'],
+  ['foundation'],
+]
+
+/** The folders inside a part. A part that is not listed counts as one folder. */
+const folderRows: Readonly<Record<string, Rows>> = {
+  broker: [
+    ['http', 'schema-registry'],
+    ['node'],
+    ['api', 'schedule'],
+    ['coordinators/group', 'coordinators/share', 'coordinators/transaction'],
+    ['coordinators/runtime', 'retention'],
+    ['replication'],
+  ],
+  client: [['api', 'queue'], ['engine']],
+  'control-plane': [['coordination'], ['controller', 'security'], ['metadata', 'raft', 'rpc']],
+  storage: [['tiered'], ['log']],
+  foundation: [['network', 'cron'], ['protocol', 'schemas', 'config', 'telemetry'], ['platform'], ['base']],
 }
 
+/** Each folder that has a row, such as `storage/log` and `cli`. */
+export const layeredFolders: readonly string[] = partRows
+  .flat()
+  .flatMap((part) => folderRows[part]?.flat().map((folder) => `${part}/${folder}`) ?? part)
+
 /** The one file that may load Level. */
-const levelAdapter = 'src/platform/real/disk/level-binding.ts'
+const levelAdapter = 'src/foundation/platform/real/disk/level-binding.ts'
 
 /** Where effects happen: the platform itself, gRPC's own, and the programs around a node. */
-const effectsAllowed = ['src/platform/', 'src/rpc/', 'src/cli/', 'src/http/', 'src/registry/']
+const effectsAllowed = [
+  'src/foundation/platform/',
+  'src/control-plane/rpc/',
+  'src/cli/',
+  'src/broker/http/',
+  'src/broker/schema-registry/',
+]
 
 const effectModules =
   /^(?:node:)?(?:fs|fs\/promises|net|tls|dns|dns\/promises|dgram|http|http2|https|worker_threads|child_process|cluster|timers|timers\/promises|perf_hooks|os)$/
@@ -80,8 +81,16 @@ const synchronousZlib = /^(?:\w+Sync|crc32|constants)$/
 
 const inSource = (files: readonly SourceFile[]) => files.filter((file) => file.path.startsWith('src/'))
 
-/** `src/log/index.ts` is in `log`; the folder of `src/index.ts` is `index.ts`. */
-const folderOf = (path: string) => path.split('/')[1] ?? ''
+/** `src/storage/log/index.ts` is in `storage/log`; the folder of `src/index.ts` is `index.ts`. Undefined without a row. */
+const folderOf = (path: string) => layeredFolders.find((folder) => `${path}/`.startsWith(`src/${folder}/`))
+
+/** True if the folder `other` lies below `own`: in a lower part, or in a lower row of the same part. */
+function isBelow(other: string, own: string): boolean {
+  const [[part = '', ...inside], [otherPart = '', ...otherInside]] = [own.split('/'), other.split('/')]
+  const rowOf = (rows: Rows, name: string) => rows.findIndex((row) => row.includes(name))
+  if (part !== otherPart) return rowOf(partRows, otherPart) > rowOf(partRows, part)
+  return rowOf(folderRows[part]!, otherInside.join('/')) > rowOf(folderRows[part]!, inside.join('/'))
+}
 
 /** An import from one folder to another points to a lower row. */
 export function layering(files: readonly SourceFile[]): Findings {
@@ -89,18 +98,14 @@ export function layering(files: readonly SourceFile[]): Findings {
   let checked = 0
   for (const file of inSource(files)) {
     const own = folderOf(file.path)
-    const ownRow = rows[own]
-    if (ownRow === undefined) violations.push(`${file.path}: no row is known for src/${own}`)
+    if (own === undefined) violations.push(`${file.path}: its folder has no row`)
     for (const { target, relative } of file.imports) {
       if (!relative) continue
       checked++
       const other = folderOf(target)
-      const otherRow = rows[other]
       if (!target.startsWith('src/')) violations.push(`${file.path}: imports ${target}, which is no source`)
-      else if (other === own || otherRow === undefined || ownRow === undefined) continue
-      else if (otherRow >= ownRow) {
-        violations.push(`${file.path}: row ${ownRow} imports ${target} of row ${otherRow}`)
-      }
+      else if (own !== undefined && other !== undefined && other !== own && !isBelow(other, own))
+        violations.push(`${file.path}: imports ${target}, but ${other} is not below ${own}`)
     }
   }
   return { checked, violations }
@@ -143,7 +148,9 @@ export function procedures(files: readonly SourceFile[]): Findings {
 /** A face says what it is, in a comment at its top of three lines or more, and names what it exports. */
 export function faceHeaders(files: readonly SourceFile[]): Findings {
   const violations: string[] = []
-  const found = inSource(files).filter((file) => /^src\/(?:[^/]+\/)?index\.ts$/.test(file.path))
+  const found = inSource(files).filter(
+    ({ path }) => path === 'src/index.ts' || path === `src/${folderOf(path)}/index.ts`,
+  )
   for (const file of found) {
     const header = /^\/\*\*[\s\S]*?\*\//.exec(file.text)?.[0] ?? ''
     if (header.split('\n').length < 3)
@@ -179,7 +186,7 @@ const maxLines = 700
 
 /** No source file is longer than `maxLines`. Raft's core is exempt, because it reads best as one algorithm. */
 export function longFiles(files: readonly SourceFile[]): Findings {
-  const found = inSource(files).filter(({ path }) => !path.startsWith('src/raft/core/'))
+  const found = inSource(files).filter(({ path }) => !path.startsWith('src/control-plane/raft/core/'))
   const long = found.filter(({ text }) => text.trimEnd().split('\n').length > maxLines)
   return { checked: found.length, violations: long.map(({ path }) => `${path}: has more than ${maxLines} lines`) }
 }
@@ -206,20 +213,20 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
     'a removal or rename',
     /\b#?[fF]iles\s*\.\s*(?:remove|removeDirectory|rename|renameSync)\b/,
     // The others remove a temporary file or marker of their own, under a fixed name. `operations/backup/format/` names a backup's files.
-    /^src\/(?:log\/(?:own-files|journal\/.*)|platform\/(?:replace-file|disk-room|directory-store)|control-plane\/raft\/(?:metadata-directory|node-mark)|raft\/storage\/level-store)\.ts$/,
+    /^src\/(?:storage\/log\/(?:own-files|journal\/.*)|foundation\/platform\/(?:replace-file|disk-room|directory-store)|control-plane\/coordination\/raft\/(?:metadata-directory|node-mark)|control-plane\/raft\/storage\/level-store)\.ts$/,
   ],
   // The embedding removes directories from `makeTemporaryDirectory`.
-  ['a recursive removal', /\.\s*removeTree\b/, /^src\/(?:index\.ts|embedding\/|platform\/memory\/)/],
+  ['a recursive removal', /\.\s*removeTree\b/, /^src\/(?:index\.ts|embedding\/|foundation\/platform\/memory\/)/],
   [
     'a truncation',
     /\.\s*truncate(?:Sync)?\s*\(/,
-    /^src\/(?:platform\/|log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
+    /^src\/(?:foundation\/platform\/|storage\/log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
   ],
   [
     'a destructive call of node:fs',
     /(?<![.\w#])(?:fs\s*\.\s*)?(?:rm|rmdir|unlink|rename|f?truncate|writeFile|cp|copyFile)(?:Sync)?\s*\(|\bcreateWriteStream\b/,
     // Profiles are in the command line's own directory, and need file modes, which the platform lacks.
-    /^src\/(?:platform\/real\/disk\/(?:files|directory-lock)|cli\/local-files\/private-files)\.ts$/,
+    /^src\/(?:foundation\/platform\/real\/disk\/(?:files|directory-lock)|cli\/local-files\/private-files)\.ts$/,
   ],
 ]
 
@@ -244,36 +251,36 @@ const guardedCalls: readonly (readonly [advice: string, pattern: RegExp, allowed
     // `write` and `empty` are methods of the tiered store's deletion marks.
     /\b(?:marks\s*\.\s*(?!(?:get|names|write|empty)\b)\w+|notes\s*\.\s*set)\s*\(|\.\s*(?:isConfigured|wantedConfig|damage|scrubbedMs) =[^=]/,
     // `log repair` works on a stopped node.
-    /^src\/log\/(?:directory\/|integrity\/offline-repair)/,
+    /^src\/storage\/log\/(?:directory\/|integrity\/offline-repair)/,
   ],
   [
     'removes records; that belongs in log/removal/',
     /\bstore\s*\.\s*(?:removeFirst|truncateTo|startAfresh|replace)\s*\(|(?<!function )\bcutPartition\s*\(/,
-    /^src\/log\/(?:removal\/|integrity\/offline-repair)/,
+    /^src\/storage\/log\/(?:removal\/|integrity\/offline-repair)/,
   ],
   [
     "removes a segment's files; that belongs in log/removal/",
     /\.\s*(?:remove\(\)|renameToDeleted\s*\()/,
     // A start finishes interrupted removals, and cuts a torn tail.
-    /^src\/log\/(?:segments\/|partition-loader|integrity\/recovery)/,
+    /^src\/storage\/log\/(?:segments\/|partition-loader|integrity\/recovery)/,
   ],
   [
     "removes a partition's directory; that belongs in log/removal/",
     /(?<!function )\bremoveOwnDirectory\s*\(|\.\s*remove(?:Folder|Unsynced)\s*\(/,
     // The others remove copies: those of a move, and saved records that the log has again.
-    /^src\/log\/(?:removal\/|directory\/(?:log-directory|loader|moving\/)|integrity\/cut-records)/,
+    /^src\/storage\/log\/(?:removal\/|directory\/(?:log-directory|loader|moving\/)|integrity\/cut-records)/,
   ],
   [
     'deletes from the tiered store; that belongs in tiered/expiry.ts, behind log/removal/',
     /(?<!#)\bstore\s*\.\s*delete\s*\(/,
     // The uploads of a deleted generation have no log to ask. The last three delete marks, states and probes, but no records.
-    /^src\/tiered\/(?:expiry|deletion-marks|uploader|history-check|tiered-storage)\.ts/,
+    /^src\/storage\/tiered\/(?:expiry|deletion-marks|uploader|history-check|tiered-storage)\.ts/,
   ],
 ]
 
 /** In `log/` and `tiered/`, one folder owns the state of replicas, and one removes records. Other folders can't reach these calls. */
 export function owners(files: readonly SourceFile[]): Findings {
-  const found = files.filter(({ path }) => /^src\/(?:log|tiered|node\/tiering)\//.test(path))
+  const found = files.filter(({ path }) => /^src\/(?:storage|broker\/node\/tiering)\//.test(path))
   const violations = found.flatMap(({ path, code }) =>
     guardedCalls
       .filter(([, pattern, allowed]) => pattern.test(code) && !allowed.test(path))
@@ -307,8 +314,8 @@ export function confinedPackages(files: readonly SourceFile[]): Findings {
   const found = inSource(files)
   for (const file of found) {
     for (const { target } of file.imports) {
-      if (target.startsWith('@grpc/') && folderOf(file.path) !== 'rpc') {
-        violations.push(`${file.path}: imports ${target} outside src/rpc`)
+      if (target.startsWith('@grpc/') && folderOf(file.path) !== 'control-plane/rpc') {
+        violations.push(`${file.path}: imports ${target} outside src/control-plane/rpc`)
       }
       if (/^(?:level|classic-level|abstract-level)$/.test(target) && file.path !== levelAdapter) {
         violations.push(`${file.path}: imports ${target} outside ${levelAdapter}`)
@@ -329,7 +336,7 @@ export function deadFiles(files: readonly SourceFile[]): Findings {
       'src/vitest.ts',
       'src/cli/main.ts',
       'src/cli/deploy/agent/main.ts',
-      'src/http/console/page/main.tsx',
+      'src/broker/http/console/page/main.tsx',
     ].includes(path) || !path.startsWith('src/')
   const reached = new Set<string>()
   const pending = files.filter(isRoot)

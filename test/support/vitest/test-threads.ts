@@ -3,9 +3,9 @@
  * `startBroker`, `startCluster` and start-node.ts run theirs on the test's event loop.
  */
 
+import type { InlineParts } from '../../../src/broker/node/index.ts'
+import type { ReplicaManager } from '../../../src/broker/replication/index.ts'
 import type { ThreadHook } from '../../../src/embedding/thread-hook.ts'
-import type { InlineParts } from '../../../src/node/index.ts'
-import type { ReplicaManager } from '../../../src/replication/index.ts'
 import { inlineThreads } from '../in-process/inline-threads.ts'
 
 function giveEmbeddedBrokers(count: number): void {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ClientSecurity, KafkaClient } from '../../../src/network/index.ts'
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import type { ClientSecurity, KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { connect } from '../clients/kafka-connection.ts'
 import { until } from '../condition.ts'
 import { type ExpectedErrors, SurvivingMember, SurvivingProducer } from './crash-workload.ts'

@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
-import type { KafkaClient } from '../../../src/network/index.ts'
-import { apis, type Codec, ErrorCode } from '../../../src/protocol/index.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
+import { apis, type Codec, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { readPartition } from '../clients/kafka-connection.ts'
 import { initProducerId, ProduceError, produceBatch } from '../clients/producing.ts'
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster, expectNoError } from '../../../src/client/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { Cluster, expectNoError } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../condition.ts'
 
 const transactionalId = 'load'

@@ -1,4 +1,3 @@
-import { addressText } from '../../../src/base/index.ts'
 import {
   createModes,
   JuteReader,
@@ -8,17 +7,18 @@ import {
   ResultCode,
   watchEvents,
   Xid,
-} from '../../../src/control-plane/zookeeper/client/jute.ts'
-import type { ZooKeeperServer } from '../../../src/control-plane/zookeeper/client/server-connection.ts'
-import { type Operation, ZooKeeperError } from '../../../src/control-plane/zookeeper/client/session.ts'
+} from '../../../src/control-plane/coordination/zookeeper/client/jute.ts'
+import type { ZooKeeperServer } from '../../../src/control-plane/coordination/zookeeper/client/server-connection.ts'
+import { type Operation, ZooKeeperError } from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
 import {
   type WatchEvent,
   Watches,
   type WatchKind,
   watchKinds,
-} from '../../../src/control-plane/zookeeper/client/watches.ts'
-import { FrameError, FrameReader } from '../../../src/network/index.ts'
-import type { Listener, Platform, Socket, Timer } from '../../../src/platform/index.ts'
+} from '../../../src/control-plane/coordination/zookeeper/client/watches.ts'
+import { addressText } from '../../../src/foundation/base/index.ts'
+import { FrameError, FrameReader } from '../../../src/foundation/network/index.ts'
+import type { Listener, Platform, Socket, Timer } from '../../../src/foundation/platform/index.ts'
 import { type Applied, type Znode, type ZnodeEvent, ZnodeTree } from './znode-tree.ts'
 
 export interface MemoryEnsembleOptions {

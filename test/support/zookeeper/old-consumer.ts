@@ -1,6 +1,9 @@
-import { assignRanges } from '../../../src/client/assignors.ts'
-import { ZooKeeperError, type ZooKeeperSession } from '../../../src/control-plane/zookeeper/client/session.ts'
-import { pause, type Timers } from '../../../src/platform/index.ts'
+import { assignRanges } from '../../../src/client/engine/assignors.ts'
+import {
+  ZooKeeperError,
+  type ZooKeeperSession,
+} from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
+import { pause, type Timers } from '../../../src/foundation/platform/index.ts'
 
 const topic = 'orders'
 /** The defaults of `rebalance.max.retries` and `rebalance.backoff.ms`. */

@@ -2,19 +2,19 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { addressText } from '../../../src/base/index.ts'
 import {
   handshakeFrame,
   JuteReader,
   JuteWriter,
   OpCode,
   readHandshakeAnswer,
-} from '../../../src/control-plane/zookeeper/client/jute.ts'
+} from '../../../src/control-plane/coordination/zookeeper/client/jute.ts'
 import {
   ServerConnection,
   type ZooKeeperServer,
-} from '../../../src/control-plane/zookeeper/client/server-connection.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+} from '../../../src/control-plane/coordination/zookeeper/client/server-connection.ts'
+import { addressText } from '../../../src/foundation/base/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { until } from '../condition.ts'
 import { freePorts } from '../processes/free-ports.ts'
 import { type RunningProgram, startProgram } from '../processes/programs.ts'

@@ -1,6 +1,6 @@
-import type { ZooKeeperSession } from '../../../src/control-plane/zookeeper/client/session.ts'
-import { loadZnodes } from '../../../src/control-plane/zookeeper/znode-loader.ts'
-import { imageOfSnapshot, type MetadataImage } from '../../../src/metadata/index.ts'
+import type { ZooKeeperSession } from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
+import { loadZnodes } from '../../../src/control-plane/coordination/zookeeper/znode-loader.ts'
+import { imageOfSnapshot, type MetadataImage } from '../../../src/control-plane/metadata/index.ts'
 
 /** An image as plain data in a fixed order, without its index. */
 export function plainMetadata({ clusterId, cluster, topics, configs, nextProducerId }: MetadataImage) {

@@ -1,6 +1,6 @@
-import { ResultCode } from '../../../src/control-plane/zookeeper/client/jute.ts'
-import type { Operation, Stat } from '../../../src/control-plane/zookeeper/client/session.ts'
-import type { WatchEvent } from '../../../src/control-plane/zookeeper/client/watches.ts'
+import { ResultCode } from '../../../src/control-plane/coordination/zookeeper/client/jute.ts'
+import type { Operation, Stat } from '../../../src/control-plane/coordination/zookeeper/client/session.ts'
+import type { WatchEvent } from '../../../src/control-plane/coordination/zookeeper/client/watches.ts'
 
 export interface Znode extends Stat {
   readonly data: Buffer | null

@@ -1,4 +1,4 @@
-import { apis } from '../../../src/protocol/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
 import { controlPort, dataPort, hostOf } from '../../support/faults/namespace-network.ts'
 import type { Machines } from './machines.ts'

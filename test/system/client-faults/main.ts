@@ -1,6 +1,6 @@
 /** `main.ts FAULT FOLDER`: one fault on a new cluster. It needs namespaces of its own, and prints a `FaultOutcome`. */
-import { connectCluster } from '../../../src/client/index.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { connectCluster } from '../../../src/client/engine/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { until } from '../../support/condition.ts'
 import { type Fault, type FaultName, faults } from './faults.ts'
 import { bootstrapServers, Machines, nodeIds } from './machines.ts'

@@ -13,8 +13,8 @@ import { type ColumnName, systemsOf } from '../../../bench/throughput/columns.ts
 import { planComparison } from '../../../bench/throughput/compare.ts'
 import { plan } from '../../../bench/throughput/index.ts'
 import { brokerRows, diskRow, isHeadline, publishedRates, reportOf, view } from '../../../bench/throughput/tables.ts'
-import { meterStolenTime } from '../../../src/platform/index.ts'
-import { apis, encodeResponse } from '../../../src/protocol/index.ts'
+import { meterStolenTime } from '../../../src/foundation/platform/index.ts'
+import { apis, encodeResponse } from '../../../src/foundation/protocol/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const keyed = 'keyed, 100 partitions'

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { servedApis } from '../../../src/api/index.ts'
-import { ConfigError } from '../../../src/config/index.ts'
+import { servedApis } from '../../../src/broker/api/index.ts'
 import type { FaultyApi } from '../../../src/embedding/index.ts'
-import { type Api, apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
+import { ConfigError } from '../../../src/foundation/config/index.ts'
+import { type Api, apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { fitToVersion, versionsOf } from '../../oracle/versions.ts'
 import { securityRequests } from '../../support/security/security-requests.ts'
-import { harness, topicId } from '../api/harness.ts'
+import { harness, topicId } from '../broker/api/harness.ts'
 
 const records = buildBatch({ records: [{ timestamp: 1, value: Buffer.from('x') }] })
 const orders = { name: 'orders', topic: 'orders', topicId: topicId(0) }

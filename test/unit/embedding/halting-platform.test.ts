@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { createHaltingPlatform } from '../../../src/embedding/halting-platform.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 
 test('a timer may keep the process alive', () => {
   const real = createRealPlatform()

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createManualPlatform } from '../../../src/embedding/index.ts'
-import { createMemoryFiles, createRealPlatform } from '../../../src/platform/index.ts'
+import { createMemoryFiles, createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { turn, until } from '../../support/condition.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 

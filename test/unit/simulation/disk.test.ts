@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { FileError, Files } from '../../../src/platform/index.ts'
+import type { FileError, Files } from '../../../src/foundation/platform/index.ts'
 import { createSimulation, type Simulation } from '../../simulation/platform/index.ts'
 
 const path = '/data/file'

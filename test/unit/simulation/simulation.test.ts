@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Platform, Socket } from '../../../src/platform/index.ts'
+import type { Platform, Socket } from '../../../src/foundation/platform/index.ts'
 import {
   createSimulation,
   HostCrashedError,

@@ -5,13 +5,13 @@
 import { generateKeyPair } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { messageOf } from '../../../src/base/index.ts'
+import { type NodeOptions, type RunningNode, raftStorageOnDisk, startNode } from '../../../src/broker/node/index.ts'
+import type { NodeParts } from '../../../src/broker/node/running-node.ts'
 import { configInputOf } from '../../../src/cli/local-files/settings-files.ts'
-import { parseConfig } from '../../../src/config/index.ts'
-import { type NodeOptions, type RunningNode, raftStorageOnDisk, startNode } from '../../../src/node/index.ts'
-import type { NodeParts } from '../../../src/node/running-node.ts'
-import { createRealPlatform } from '../../../src/platform/index.ts'
-import { createLogger, LogLevels } from '../../../src/telemetry/index.ts'
+import { messageOf } from '../../../src/foundation/base/index.ts'
+import { parseConfig } from '../../../src/foundation/config/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { createLogger, LogLevels } from '../../../src/foundation/telemetry/index.ts'
 
 interface Start {
   readonly settings: Record<string, string>

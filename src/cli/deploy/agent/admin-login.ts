@@ -1,4 +1,4 @@
-import { Cluster, SecurityError } from '../../../client/index.ts'
+import { Cluster, SecurityError } from '../../../client/engine/index.ts'
 import { type Target, targetOf } from '../../connection/client-settings.ts'
 import { DeployError } from '../host-calls.ts'
 

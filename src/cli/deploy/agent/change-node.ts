@@ -15,7 +15,7 @@
  * The probe is compared with the one before the change. If that one failed at the same step, the change is not to blame, and
  * stays. A node that was down has no earlier probe, so it is compared with another node of the cluster.
  */
-import { messageOf } from '../../../base/index.ts'
+import { messageOf } from '../../../foundation/base/index.ts'
 import type { HealthAnswer } from '../../connection/health-request.ts'
 import { DeployError, type Results } from '../host-calls.ts'
 import {

@@ -15,7 +15,7 @@
  *   - `inSyncRules` lists the problems after the restart that are not the change's fault. In the example, the corrected node 1
  *     still cannot copy from node 2. Its change is kept, because replication was broken before.
  */
-import type { HealthCode } from '../../../node/index.ts'
+import type { HealthCode } from '../../../broker/node/index.ts'
 import type { HealthAnswer } from '../../connection/health-request.ts'
 
 /** The steps of the probe, in their order. Each needs those before it. */

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf } from '../../../base/index.ts'
+import { messageOf } from '../../../foundation/base/index.ts'
 import { askHealth } from '../../connection/health-request.ts'
 import { DeployError, reasonOf, resultsOf, scriptOf } from '../host-calls.ts'
 import { localRemote } from '../remote.ts'

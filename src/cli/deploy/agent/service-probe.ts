@@ -1,6 +1,5 @@
 /** Makes one node lead a write and a read, in a topic of its own. */
 import { randomBytes } from 'node:crypto'
-import { messageOf } from '../../../base/index.ts'
 import {
   type Cluster,
   createTopics,
@@ -10,8 +9,9 @@ import {
   Fetcher,
   RequestRefusedError,
   TopicWriter,
-} from '../../../client/index.ts'
-import { ErrorCode } from '../../../protocol/index.ts'
+} from '../../../client/engine/index.ts'
+import { messageOf } from '../../../foundation/base/index.ts'
+import { ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { ProbeResult, ProbeStep } from './decisions.ts'
 
 /** A size limit below this may have been meant in other units, and gets a warning. */

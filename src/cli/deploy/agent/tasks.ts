@@ -1,5 +1,5 @@
 /** The tasks that the command can give to the agent. Questions and answers travel as JSON. */
-import { addressText, partitionName } from '../../../base/index.ts'
+
 import {
   type Cluster,
   deleteUser,
@@ -9,7 +9,8 @@ import {
   listUsers,
   registeredBrokers,
   setPassword,
-} from '../../../client/index.ts'
+} from '../../../client/engine/index.ts'
+import { addressText, partitionName } from '../../../foundation/base/index.ts'
 import type { ClusterView, Login } from '../model.ts'
 import type { AdminLogin } from './admin-login.ts'
 import {

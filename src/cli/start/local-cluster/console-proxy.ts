@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { addressText, isEveryAddress } from '../../../base/index.ts'
+import { addressText, isEveryAddress } from '../../../foundation/base/index.ts'
 import { defaultPorts } from '../http.ts'
 import { type ClusterLayout, LocalClusterError } from './layout.ts'
 

@@ -1,7 +1,7 @@
 /** The settings, ports and directories of the nodes of `rookery start --nodes`. */
 import { closeSync, existsSync, mkdirSync, openSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { RookeryError } from '../../../base/index.ts'
+import { RookeryError } from '../../../foundation/base/index.ts'
 import {
   ConfigError,
   type ConfigInput,
@@ -13,8 +13,8 @@ import {
   type SchemaRegistryListener,
   schemaRegistryListenersKey,
   schemaRegistryUrlOf,
-} from '../../../config/index.ts'
-import { createRealPlatform, NetworkError, reservePort } from '../../../platform/index.ts'
+} from '../../../foundation/config/index.ts'
+import { createRealPlatform, NetworkError, reservePort } from '../../../foundation/platform/index.ts'
 import { UsageError } from '../../exit.ts'
 import { readSettingsFile } from '../../local-files/settings-files.ts'
 import { wantedThreadCount } from '../data-threads.ts'

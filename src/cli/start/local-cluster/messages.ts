@@ -2,7 +2,7 @@
  * The messages between the supervisor of a local cluster and a node. There is none for stopping: a node stops when its
  * channel closes, which also happens when the supervisor is killed.
  */
-import type { ParsedConfig } from '../../../config/index.ts'
+import type { ParsedConfig } from '../../../foundation/config/index.ts'
 import type { FaultReport } from '../../terminal/fault-report.ts'
 import type { LogStyle } from '../log-output.ts'
 import type { Settings } from '../settings.ts'

@@ -1,7 +1,8 @@
 /** One node of a local cluster: the program of the processes that `NodeProcess` starts. */
-import { parseConfig } from '../../../config/index.ts'
-import { createDeclaredTopics, type RunningNode } from '../../../node/index.ts'
-import type { LogFields, Logger } from '../../../telemetry/index.ts'
+
+import { createDeclaredTopics, type RunningNode } from '../../../broker/node/index.ts'
+import { parseConfig } from '../../../foundation/config/index.ts'
+import type { LogFields, Logger } from '../../../foundation/telemetry/index.ts'
 import { configInputOf } from '../../local-files/settings-files.ts'
 import { reportOf } from '../../terminal/fault-report.ts'
 import { note } from '../../terminal/output.ts'

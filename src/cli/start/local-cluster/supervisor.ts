@@ -5,7 +5,7 @@
  * A node that ends during the start fails the start. One that ends later stays down, because users kill nodes to watch
  * a failover; SIGUSR2 starts it again.
  */
-import type { Logger } from '../../../telemetry/index.ts'
+import type { Logger } from '../../../foundation/telemetry/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../../exit.ts'
 import { sizeThreadPool } from '../../process/thread-pool.ts'
 import { note } from '../../terminal/output.ts'

@@ -1,4 +1,4 @@
-import { RookeryError } from '../../../base/index.ts'
+import { RookeryError } from '../../../foundation/base/index.ts'
 
 /** A backup is missing, incomplete, damaged, or of a newer format. */
 export class ArchiveError extends RookeryError {

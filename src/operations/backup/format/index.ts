@@ -15,7 +15,7 @@
  * - A snapshot includes those before it. A topic leaves only through `deletedTopics`.
  * - Only objects with such names, under the source's cluster id, are ever deleted.
  */
-export { footerBytes, maxSliceBytes, sliceKey } from '../../../tiered/slices/index.ts'
+export { footerBytes, maxSliceBytes, sliceKey } from '../../../storage/tiered/slices/index.ts'
 export { ArchiveError, DamagedObjectError } from './errors.ts'
 export { expiredSlices } from './expiry.ts'
 export { type Inventory, inventoryOf, Listing } from './inventory.ts'

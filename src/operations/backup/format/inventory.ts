@@ -1,5 +1,5 @@
-import type { StoredObject } from '../../../platform/index.ts'
-import { type SliceName, sliceKey, sliceNameOf } from '../../../tiered/slices/index.ts'
+import type { StoredObject } from '../../../foundation/platform/index.ts'
+import { type SliceName, sliceKey, sliceNameOf } from '../../../storage/tiered/slices/index.ts'
 import { type SnapshotName, snapshotNameOf } from './names.ts'
 import { partitionIdOf, type Slice, type SliceTable, SliceTableBuilder } from './slice-table.ts'
 

@@ -1,5 +1,5 @@
-import type { Offset } from '../../../base/index.ts'
-import { crc32c } from '../../../protocol/index.ts'
+import type { Offset } from '../../../foundation/base/index.ts'
+import { crc32c } from '../../../foundation/protocol/index.ts'
 import type { Slice } from './slice-table.ts'
 import type { PartitionRange } from './snapshot.ts'
 

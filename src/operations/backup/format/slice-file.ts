@@ -1,6 +1,6 @@
 /** Slice format 1: whole batches, and then the footer. A batch's own CRC does not cover its offset, so the footer has one. */
-import { crc32c } from '../../../protocol/index.ts'
-import { decodeFooter, encodeFooter, type Footer, footerBytes } from '../../../tiered/slices/index.ts'
+import { crc32c } from '../../../foundation/protocol/index.ts'
+import { decodeFooter, encodeFooter, type Footer, footerBytes } from '../../../storage/tiered/slices/index.ts'
 import { ArchiveError, DamagedObjectError } from './errors.ts'
 
 const version = 1

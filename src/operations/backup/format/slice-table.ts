@@ -1,5 +1,5 @@
-import type { StoredObject } from '../../../platform/index.ts'
-import { type SliceName, sliceKey } from '../../../tiered/slices/index.ts'
+import type { StoredObject } from '../../../foundation/platform/index.ts'
+import { type SliceName, sliceKey } from '../../../storage/tiered/slices/index.ts'
 
 /** The numbers of a row. Those that are in the key come first, and give the order. */
 const columns = [

@@ -1,5 +1,5 @@
-import { UsageError } from '../../../base/index.ts'
-import type { Placement } from '../../../client/index.ts'
+import type { Placement } from '../../../client/engine/index.ts'
+import { UsageError } from '../../../foundation/base/index.ts'
 import { evenOutBytes } from './even-bytes.ts'
 import { areLeadersEven, evenOutLeaders } from './even-leaders.ts'
 import { spreadEvenly } from './even-spread.ts'

@@ -1,10 +1,10 @@
 import { describe, expect, test, vi } from 'vitest'
-import type { Uuid } from '../../../../src/base/index.ts'
-import { parseConfig } from '../../../../src/config/index.ts'
-import { CoordinationError } from '../../../../src/control-plane/index.ts'
-import { ControlThread } from '../../../../src/control-plane/thread/control-thread.ts'
-import { startNode } from '../../../../src/node/index.ts'
-import { createRealPlatform, type Thread, type Threads } from '../../../../src/platform/index.ts'
+import { startNode } from '../../../../src/broker/node/index.ts'
+import { CoordinationError } from '../../../../src/control-plane/coordination/index.ts'
+import { ControlThread } from '../../../../src/control-plane/coordination/thread/control-thread.ts'
+import type { Uuid } from '../../../../src/foundation/base/index.ts'
+import { parseConfig } from '../../../../src/foundation/config/index.ts'
+import { createRealPlatform, type Thread, type Threads } from '../../../../src/foundation/platform/index.ts'
 import { until } from '../../../support/condition.ts'
 import { portsOfNodes, votersOf } from '../../../support/processes/cluster-processes.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
@@ -17,8 +17,8 @@ import {
   recorder,
   timeoutMs,
   watchedThreads,
-} from '../../../unit/control-plane/control-planes.ts'
-import { newTopic } from '../../../unit/control-plane/support.ts'
+} from '../../../unit/control-plane/coordination/control-planes.ts'
+import { newTopic } from '../../../unit/control-plane/coordination/support.ts'
 
 const incarnationId = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid
 

@@ -1,4 +1,4 @@
-import { createRealPlatform } from '../../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../../src/foundation/platform/index.ts'
 import { sumTask } from '../../../conformance/offload-tasks.ts'
 
 // Leaves a timer, an idle worker and a listener that is closed: the process ends all the same.

@@ -5,7 +5,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createRealPlatform, nativeTimers, OffloadError, type Socket } from '../../../../src/platform/index.ts'
+import {
+  createRealPlatform,
+  nativeTimers,
+  OffloadError,
+  type Socket,
+} from '../../../../src/foundation/platform/index.ts'
 import { exitingTask, gatedTask, sumTask, workerIdTask } from '../../../conformance/offload-tasks.ts'
 import { startProgram } from '../../../support/processes/programs.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'

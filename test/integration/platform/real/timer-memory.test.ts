@@ -3,7 +3,7 @@ import { runProgram } from '../../../support/processes/programs.ts'
 
 test('a cancelled timer keeps no memory, although each has another delay', async () => {
   const program = `
-    import { createClientPlatform } from '${new URL('../../../../src/platform/real/client-platform.ts', import.meta.url)}'
+    import { createClientPlatform } from '${new URL('../../../../src/foundation/platform/real/client-platform.ts', import.meta.url)}'
     const { timers } = createClientPlatform()
     const heapBytes = () => (gc(), process.memoryUsage().heapUsed)
     const before = heapBytes()

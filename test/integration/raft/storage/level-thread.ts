@@ -1,6 +1,6 @@
 import { workerData } from 'node:worker_threads'
-import { createRealPlatform } from '../../../../src/platform/index.ts'
-import { openLevelStore } from '../../../../src/raft/storage/level-store.ts'
+import { openLevelStore } from '../../../../src/control-plane/raft/storage/level-store.ts'
+import { createRealPlatform } from '../../../../src/foundation/platform/index.ts'
 
 // A worker thread that uses Level, and ends.
 const store = await openLevelStore(workerData as string, createRealPlatform().files)

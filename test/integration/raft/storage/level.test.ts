@@ -5,12 +5,18 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createRealPlatform, type Platform } from '../../../../src/platform/index.ts'
-import { openDurableStorage, RaftStorageError } from '../../../../src/raft/index.ts'
-import { openLevelStore } from '../../../../src/raft/storage/level-store.ts'
+import { openDurableStorage, RaftStorageError } from '../../../../src/control-plane/raft/index.ts'
+import { openLevelStore } from '../../../../src/control-plane/raft/storage/level-store.ts'
+import { createRealPlatform, type Platform } from '../../../../src/foundation/platform/index.ts'
 import { describeWithSmallDisk, SmallDisk } from '../../../support/faults/small-disk.ts'
 import { scaled } from '../../../support/scale.ts'
-import { contentOf, entry, hardState, membership, ready } from '../../../unit/raft/storage/store-fixture.ts'
+import {
+  contentOf,
+  entry,
+  hardState,
+  membership,
+  ready,
+} from '../../../unit/control-plane/raft/storage/store-fixture.ts'
 
 /** Of each file, evenly spread; each costs opening a store. Set ROOKERY_RAFT_DAMAGES for every byte. */
 const maxDamages = scaled(60, 'ROOKERY_RAFT_DAMAGES')

@@ -3,15 +3,19 @@ import type { SwarmFix } from '../stale/fixes.ts'
 
 export const directoryFixes: Readonly<Record<string, SwarmFix>> = {
   'stale-log-start': {
-    edits: [{ file: 'src/log/directory/log-directory.ts', text: 'await this.#saveState()', without: '' }],
+    edits: [{ file: 'src/storage/log/directory/log-directory.ts', text: 'await this.#saveState()', without: '' }],
     property: /log-start-offset-checkpoint has \S+, which is gone/,
     needs: ['directory-full'],
     seed: 94,
   },
   'index-evicted-in-roll': {
     edits: [
-      { file: 'src/log/segments/segment-store.ts', text: '[...this.#rolled]', without: 'this.#rolled.splice(0)' },
-      { file: 'src/log/segments/segment-store.ts', text: 'this.#rolled.shift()', without: '' },
+      {
+        file: 'src/storage/log/segments/segment-store.ts',
+        text: '[...this.#rolled]',
+        without: 'this.#rolled.splice(0)',
+      },
+      { file: 'src/storage/log/segments/segment-store.ts', text: 'this.#rolled.shift()', without: '' },
     ],
     property: /no bug stops a log: .* has its indexes in memory/,
     needs: ['tiny-limits'],

@@ -5,9 +5,9 @@
  * the clients of `tenants.ts` go on deleting and creating topics, trimming, compacting and moving logs. `agreement.ts` compares
  * memory and disk whenever a directory is online again, and a later kill shows what a start makes of the files.
  */
-import { RookeryError } from '../../../../src/base/index.ts'
-import { type LogManagerOptions, type LogManagerSettings, openLogManager } from '../../../../src/log/index.ts'
-import { LogHealth } from '../../../../src/log/log-health.ts'
+import { RookeryError } from '../../../../src/foundation/base/index.ts'
+import { type LogManagerOptions, type LogManagerSettings, openLogManager } from '../../../../src/storage/log/index.ts'
+import { LogHealth } from '../../../../src/storage/log/log-health.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import type { OwnFault } from '../../cluster/nemesis.ts'
 import { replacing } from '../../cluster/replacing.ts'

@@ -1,5 +1,12 @@
-import type { Uuid } from '../../../../src/base/index.ts'
-import { apis, BatchView, buildBatch, ErrorCode, openRecordBytes, readRecords } from '../../../../src/protocol/index.ts'
+import type { Uuid } from '../../../../src/foundation/base/index.ts'
+import {
+  apis,
+  BatchView,
+  buildBatch,
+  ErrorCode,
+  openRecordBytes,
+  readRecords,
+} from '../../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import type { Workload } from '../../cluster/workloads.ts'
 import { type ClusterWorld, nodeNames } from '../../cluster/world.ts'

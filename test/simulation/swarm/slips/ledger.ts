@@ -1,4 +1,11 @@
-import { apis, BatchView, buildBatch, ErrorCode, openRecordBytes, readRecords } from '../../../../src/protocol/index.ts'
+import {
+  apis,
+  BatchView,
+  buildBatch,
+  ErrorCode,
+  openRecordBytes,
+  readRecords,
+} from '../../../../src/foundation/protocol/index.ts'
 import { contentOf } from '../../bad-disks/damage.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import type { ClusterWorld } from '../../cluster/world.ts'

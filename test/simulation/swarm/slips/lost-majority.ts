@@ -2,10 +2,11 @@
  * Two of three voters are given up. The operator rescues the third, rejoins, elects, refills and discards, often in a wrong order,
  * and a disk that was given up may turn up again. Any command may refuse. None may cost a record that a surviving disk had.
  */
-import { RookeryError, UsageError } from '../../../../src/base/index.ts'
-import { Cluster, electLeaders, isConnectionFault } from '../../../../src/client/index.ts'
-import { metadataLogFolder } from '../../../../src/config/index.ts'
-import { rejoinQuorum, rescueQuorum } from '../../../../src/node/rescue/index.ts'
+
+import { rejoinQuorum, rescueQuorum } from '../../../../src/broker/node/rescue/index.ts'
+import { Cluster, electLeaders, isConnectionFault } from '../../../../src/client/engine/index.ts'
+import { RookeryError, UsageError } from '../../../../src/foundation/base/index.ts'
+import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
 import { logsAtBrokers, planDiscard, planRefill, refill } from '../../../../src/operations/refill/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import { untilWhole } from '../../cluster/assembly.ts'

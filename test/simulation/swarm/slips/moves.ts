@@ -1,5 +1,5 @@
 /** Commands that meet a move at its worst moment: one new replica is in sync, one is not, and the old one is dead. */
-import { apis, ErrorCode, resourceTypes } from '../../../../src/protocol/index.ts'
+import { apis, ErrorCode, resourceTypes } from '../../../../src/foundation/protocol/index.ts'
 import { untilWhole } from '../../cluster/assembly.ts'
 import { reassign } from '../../cluster/mover.ts'
 import type { ClusterNemesis, OwnFault } from '../../cluster/nemesis.ts'

@@ -1,9 +1,9 @@
-import type { Cluster } from '../../../../src/client/index.ts'
+import type { Cluster } from '../../../../src/client/engine/index.ts'
+import { apis, buildBatch, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { recordsAt, wholeBatchesOf } from '../../../../src/operations/copy/raw-fetch.ts'
 import { describeTopics } from '../../../../src/operations/copy/source-topics.ts'
 import { TargetLog } from '../../../../src/operations/copy/target-log.ts'
 import { type FoundLog, logsAtBrokers } from '../../../../src/operations/refill/index.ts'
-import { apis, buildBatch, ErrorCode } from '../../../../src/protocol/index.ts'
 import type { Server } from '../../node/server.ts'
 import { filesOf } from './ledger.ts'
 

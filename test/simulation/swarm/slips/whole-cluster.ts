@@ -2,7 +2,7 @@
  * Slips that hit all nodes, or all of the metadata. The cluster that comes out may have new ids, which the other checkers
  * could not follow. So such a slip is the last act of its seed, and meets whatever the seed has left on the disks.
  */
-import { metadataLogFolder } from '../../../../src/config/index.ts'
+import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import { untilWhole } from '../../cluster/assembly.ts'
 import type { ClusterNemesis } from '../../cluster/nemesis.ts'

@@ -1,5 +1,5 @@
-import type { MetadataImage } from '../../../../src/metadata/index.ts'
-import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
+import type { MetadataImage } from '../../../../src/control-plane/metadata/index.ts'
+import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { ledger } from '../../../jepsen/transactions/index.ts'
 import type { Workload } from '../../cluster/workloads.ts'
 import { nodeNames } from '../../cluster/world.ts'

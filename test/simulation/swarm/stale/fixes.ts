@@ -14,7 +14,7 @@ export interface SwarmFix {
 
 /** The coordinators of one topic answer without a proof of leadership. */
 const unproven = (topic: string) => ({
-  file: 'src/coordinator-runtime/runtime.ts',
+  file: 'src/broker/coordinators/runtime/runtime.ts',
   text: 'waiter.hasWritten ? result :',
   without: `waiter.hasWritten || shard.partition.topic === '${topic}' ? result :`,
 })
@@ -35,7 +35,7 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
   'replaced-controller': {
     edits: [
       {
-        file: 'src/controller/active-controller.ts',
+        file: 'src/control-plane/controller/active-controller.ts',
         text: 'const needsProof =',
         without: 'const needsProof = false &&',
       },
@@ -47,7 +47,7 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
   'settings-of-an-opening-log': {
     edits: [
       {
-        file: 'src/replication/replica-manager.ts',
+        file: 'src/broker/replication/replica-manager.ts',
         text: 'get config() {',
         without: 'config: hosted.config, get unused() {',
       },
@@ -57,7 +57,9 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
     seed: 58,
   },
   'first-offset-of-a-queue': {
-    edits: [{ file: 'src/node/services/share-service.ts', text: 'await coordination.catchUp()', without: 'true' }],
+    edits: [
+      { file: 'src/broker/node/services/share-service.ts', text: 'await coordination.catchUp()', without: 'true' },
+    ],
     property: /a new client does all its work: new-worker.* lacks \d@0/,
     needs: ['newcomers', 'late-metadata'],
     seed: 10,
@@ -65,12 +67,12 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
   'append-during-retention': {
     edits: [
       {
-        file: 'src/log/cleaning/retention.ts',
+        file: 'src/storage/log/cleaning/retention.ts',
         text: 'log.logEndOffset > logEndOffset',
         without: 'log.logEndOffset > steps.stableOffset()',
       },
       {
-        file: 'src/log/cleaning/retention.ts',
+        file: 'src/storage/log/cleaning/retention.ts',
         text: 'segments[count]?.baseOffset ?? logEndOffset',
         without: 'log.segments[count].baseOffset',
       },
@@ -80,7 +82,7 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
     seed: 193,
   },
   'offset-of-a-deleted-topic': {
-    edits: [{ file: 'src/node/services/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
+    edits: [{ file: 'src/broker/node/services/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
     property: /offsets go with their topic/,
     needs: ['recreated-topics'],
     seed: 31,
@@ -88,11 +90,15 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
   'client-at-a-cut-off-node': {
     edits: [
       {
-        file: 'src/client/cluster-view.ts',
+        file: 'src/client/engine/cluster-view.ts',
         text: '  distrustSourceOf(',
         without: '  distrustSourceOf() {}\n  unusedDistrust(',
       },
-      { file: 'src/client/cluster-view.ts', text: '  crossCheck(', without: '  crossCheck() {}\n  unusedCheck(' },
+      {
+        file: 'src/client/engine/cluster-view.ts',
+        text: '  crossCheck(',
+        without: '  crossCheck() {}\n  unusedCheck(',
+      },
     ],
     property: /a client that reaches a majority goes on: new-consumer/,
     needs: ['newcomers', 'long-cut'],

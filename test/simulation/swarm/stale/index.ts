@@ -3,8 +3,9 @@
  * the old result. `cluster/long-faults.ts` and `platform/slow-calls.ts` make the time pass. The clients here are those
  * that would notice.
  */
-import { RaftStorage } from '../../../../src/raft/storage/raft-storage.ts'
-import { ReplicaManager } from '../../../../src/replication/index.ts'
+
+import { ReplicaManager } from '../../../../src/broker/replication/index.ts'
+import { RaftStorage } from '../../../../src/control-plane/raft/storage/raft-storage.ts'
 import { LongFaults } from '../../cluster/long-faults.ts'
 import { replacing } from '../../cluster/replacing.ts'
 import type { Workload } from '../../cluster/workloads.ts'

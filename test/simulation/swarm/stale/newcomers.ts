@@ -1,10 +1,10 @@
-import { RookeryError } from '../../../../src/base/index.ts'
-import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../../../src/config/index.ts'
-import { loadSchedules } from '../../../../src/node/services/schedule-host.ts'
-import type { Platform } from '../../../../src/platform/index.ts'
-import { connectOn } from '../../../../src/public-client/client.ts'
-import { workOn } from '../../../../src/queue/worker.ts'
-import { loadShareParts } from '../../../../src/share/share-service.ts'
+import { loadShareParts } from '../../../../src/broker/coordinators/share/share-service.ts'
+import { loadSchedules } from '../../../../src/broker/node/services/schedule-host.ts'
+import { connectOn } from '../../../../src/client/api/client.ts'
+import { workOn } from '../../../../src/client/queue/worker.ts'
+import { RookeryError } from '../../../../src/foundation/base/index.ts'
+import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../../../src/foundation/config/index.ts'
+import type { Platform } from '../../../../src/foundation/platform/index.ts'
 import { serviceSettings } from '../../client/service.ts'
 import type { Workload } from '../../cluster/workloads.ts'
 import { nodeIdOf, nodeNames } from '../../cluster/world.ts'
@@ -15,7 +15,7 @@ import { shuffled } from '../../platform/prng.ts'
 import { planOf, type Stage, writeOnce } from './stage.ts'
 
 // A simulation cannot wait for an import.
-await Promise.all([loadShareParts(), loadSchedules(), import('../../../../src/config/index.ts')])
+await Promise.all([loadShareParts(), loadSchedules(), import('../../../../src/foundation/config/index.ts')])
 
 const [feed, receipts] = ['feed', 'receipts']
 const partitions = [0, 1, 2]

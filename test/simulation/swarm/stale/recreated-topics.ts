@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { TransactionalProducer, TransactionHistory, writerTimeoutMs } from '../../../jepsen/transactions/index.ts'
 import type { Workload } from '../../cluster/workloads.ts'
 import { Client } from '../../node/client.ts'

@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
+import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import {
   ledger,
   TransactionalProducer,

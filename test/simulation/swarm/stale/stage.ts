@@ -1,4 +1,4 @@
-import { apis, buildBatch, ErrorCode, resourceTypes } from '../../../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode, resourceTypes } from '../../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import type { LongFaults } from '../../cluster/long-faults.ts'
 import { type ClusterWorld, nodeNames } from '../../cluster/world.ts'

@@ -1,7 +1,7 @@
 /** A consumer that never leaves its group. It prints each record's value. Arguments: servers, client and topic. */
 import { Kafka, logLevel } from 'kafkajs'
-import { createRealPlatform } from '../../../../src/platform/index.ts'
-import { connectOn } from '../../../../src/public-client/client.ts'
+import { connectOn } from '../../../../src/client/api/client.ts'
+import { createRealPlatform } from '../../../../src/foundation/platform/index.ts'
 import { work } from '../../../../src/queue.ts'
 
 const [bootstrapServers = '', client, topic = ''] = process.argv.slice(2)

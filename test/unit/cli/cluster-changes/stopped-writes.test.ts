@@ -1,7 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { confirmedDespite } from '../../../../src/cli/cluster-changes/stopped-writes.ts'
-import { type Cluster, type ConfigChange, RequestRefusedError, settingsWarnings } from '../../../../src/client/index.ts'
-import { ErrorCode } from '../../../../src/protocol/index.ts'
+import {
+  type Cluster,
+  type ConfigChange,
+  RequestRefusedError,
+  settingsWarnings,
+} from '../../../../src/client/engine/index.ts'
+import { ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 
 test('confirmedDespite() warns of a failed check, and goes on without a terminal', async () => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)

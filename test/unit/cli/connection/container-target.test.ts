@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { containerTarget } from '../../../../src/cli/connection/container-target.ts'
-import { parseConfig } from '../../../../src/config/index.ts'
-import type { Network } from '../../../../src/platform/index.ts'
+import { parseConfig } from '../../../../src/foundation/config/index.ts'
+import type { Network } from '../../../../src/foundation/platform/index.ts'
 
 const network = {
   connect: async ({ host, port }: { host: string; port: number }) => `${host}:${port}`,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { zeroUuid } from '../../../../src/base/index.ts'
 import { causesText, partitionCauses } from '../../../../src/cli/doctor/causes.ts'
-import { unreadableAdvice } from '../../../../src/client/index.ts'
+import { unreadableAdvice } from '../../../../src/client/engine/index.ts'
+import { zeroUuid } from '../../../../src/foundation/base/index.ts'
 
 test.each([
   { isr: [1], up: [2], advice: 'Node 1 is down: 1 partition is offline. Start node 1.' },

@@ -2,8 +2,8 @@ import { describe, expect, test, vi } from 'vitest'
 import { autoThreadCount, usableThreadCount } from '../../../../src/cli/start/data-threads.ts'
 import { cpuQuotaOf } from '../../../../src/cli/start/process-limits.ts'
 import { ignoredBannerLines } from '../../../../src/cli/start/settings.ts'
-import { parseConfig } from '../../../../src/config/index.ts'
-import { silentLogger } from '../../../../src/telemetry/index.ts'
+import { parseConfig } from '../../../../src/foundation/config/index.ts'
+import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 
 const configWith = (threads: string, ...more: string[]) =>
   parseConfig({ overrides: [`data.threads=${threads}`, ...more] })

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { logSettings, warnOfOpenListeners } from '../../../../src/cli/start/settings.ts'
-import { parseConfig } from '../../../../src/config/index.ts'
-import { silentLogger } from '../../../../src/telemetry/index.ts'
+import { parseConfig } from '../../../../src/foundation/config/index.ts'
+import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 
 function warningsOf(...overrides: string[]): string {
   const warn = vi.fn()

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../../../src/cli/exit.ts'
 import { reportOf } from '../../../../src/cli/terminal/fault-report.ts'
-import { ClusterUnreachableError } from '../../../../src/client/errors.ts'
-import { ConfigError } from '../../../../src/config/index.ts'
-import { StorageError } from '../../../../src/log/index.ts'
-import { DirectoryLockedError, FileError, NetworkError } from '../../../../src/platform/index.ts'
+import { ClusterUnreachableError } from '../../../../src/client/engine/errors.ts'
+import { ConfigError } from '../../../../src/foundation/config/index.ts'
+import { DirectoryLockedError, FileError, NetworkError } from '../../../../src/foundation/platform/index.ts'
+import { StorageError } from '../../../../src/storage/log/index.ts'
 
 describe('reportOf()', () => {
   test('settings and arguments exit with 2', () => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Archive } from '../../../../src/operations/backup/archive.ts'
 import { snapshotKey } from '../../../../src/operations/backup/format/index.ts'
 import type { RetryingStore } from '../../../../src/operations/backup/retrying-store.ts'
-import { sliceKey } from '../../../../src/tiered/slices/index.ts'
+import { sliceKey } from '../../../../src/storage/tiered/slices/index.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const keyAt = (firstOffset: number) => {

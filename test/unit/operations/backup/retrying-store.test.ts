@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { type ObjectStore, pause } from '../../../../src/foundation/platform/index.ts'
 import { retryingStore } from '../../../../src/operations/backup/retrying-store.ts'
-import { type ObjectStore, pause } from '../../../../src/platform/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
 
 const minuteMs = 60_000

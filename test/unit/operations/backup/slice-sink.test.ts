@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { deferred } from '../../../../src/base/index.ts'
+import { deferred } from '../../../../src/foundation/base/index.ts'
+import { buildBatch } from '../../../../src/foundation/protocol/index.ts'
 import type { Archive } from '../../../../src/operations/backup/archive.ts'
 import { inventoryOf } from '../../../../src/operations/backup/format/index.ts'
 import { SliceSink } from '../../../../src/operations/backup/slice-sink.ts'
-import { buildBatch } from '../../../../src/protocol/index.ts'
 
 test('a backup takes more batches while slices are written, up to its bound of memory', async () => {
   const written = deferred<void>()

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { schemasTopic } from '../../../../src/config/index.ts'
+import { schemasTopic } from '../../../../src/foundation/config/index.ts'
 import { clusterParts } from '../../../../src/operations/backup/format/index.ts'
 import { clusterState } from '../../../../src/operations/copy/cluster-state.ts'
 
@@ -19,12 +19,12 @@ const quoted = (unions: readonly string[]) => unions.flatMap((union) => union.ma
 
 test('every kind of state that a cluster stores is in the list of what mirrors and backups do with it', () => {
   const stored = [
-    ...namesIn('metadata/{records,security,acl-table}.ts', /(?<=readonly type: ')\w+/g),
-    ...quoted(namesIn('metadata/records.ts', /(?<=type ConfigResourceType =).+/g)).map(
+    ...namesIn('control-plane/metadata/{records,security,acl-table}.ts', /(?<=readonly type: ')\w+/g),
+    ...quoted(namesIn('control-plane/metadata/records.ts', /(?<=type ConfigResourceType =).+/g)).map(
       (kind) => `settings of a ${kind}`,
     ),
-    ...namesIn('config/**/*.ts', /(?<=Topic = ')_\w+/g),
-    ...quoted(namesIn('group/**/*.ts', /(?<=type GroupType =).+/g)).map((type) => `${type} group`),
+    ...namesIn('foundation/config/**/*.ts', /(?<=Topic = ')_\w+/g),
+    ...quoted(namesIn('broker/coordinators/group/**/*.ts', /(?<=type GroupType =).+/g)).map((type) => `${type} group`),
     schemasTopic,
   ]
   const listed = Object.values(clusterState).flatMap(({ storedAs }): readonly string[] => storedAs)

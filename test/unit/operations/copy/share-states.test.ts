@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { Cluster } from '../../../../src/client/index.ts'
+import type { Cluster } from '../../../../src/client/engine/index.ts'
+import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { ShareStates } from '../../../../src/operations/copy/share-states.ts'
-import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
 
 const topicPartition = { topic: 'jobs', partition: 0 }
 

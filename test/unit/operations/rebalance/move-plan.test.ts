@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ReplicaSizes } from '../../../../src/client/admin/replica-sizes.ts'
+import { ReplicaSizes } from '../../../../src/client/engine/admin/replica-sizes.ts'
 import type { ClusterLayout, PartitionLayout } from '../../../../src/operations/rebalance/cluster-layout.ts'
 import { planMoves } from '../../../../src/operations/rebalance/move-plan.ts'
 

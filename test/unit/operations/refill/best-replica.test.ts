@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { BatchView, buildBatch, readRecords } from '../../../../src/foundation/protocol/index.ts'
 import { BestReplica } from '../../../../src/operations/refill/best-replica.ts'
 import type { FoundLog } from '../../../../src/operations/refill/found-logs.ts'
-import { BatchView, buildBatch, readRecords } from '../../../../src/protocol/index.ts'
 
 /** `5:2` is a batch with one record, at offset 5 and of leader epoch 2. The record's value is that text. */
 function batchOf(text: string, sizeBytes = 0): Buffer {

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createRealPlatform } from '../../../../../src/platform/index.ts'
-import { BlockingReads } from '../../../../../src/platform/real/disk/blocking-reads.ts'
+import { createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
+import { BlockingReads } from '../../../../../src/foundation/platform/real/disk/blocking-reads.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
 
 /** Makes 50,000 reads on a clock that they advance. `costOf` gives the milliseconds of the nth read either way. */

@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createRealPlatform, replaceFile } from '../../../../../src/platform/index.ts'
+import { createRealPlatform, replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
 
 /** By function of node:fs: the error codes of its next calls. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { createRealPlatform } from '../../../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
 import { until } from '../../../../support/condition.ts'
 
 const { files } = createRealPlatform()

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { createRealPlatform } from '../../../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
 
 const statfs = vi.hoisted(() => vi.fn())
 vi.mock('node:fs', async (original) => ({ ...(await original()), statfs }))

@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createRealPlatform, DirectoryLockedError } from '../../../../../src/platform/index.ts'
+import { createRealPlatform, DirectoryLockedError } from '../../../../../src/foundation/platform/index.ts'
 
 // Takes the lock of a folder again and again; prints how often it had it. Fails when another had it at the same time.
 const [folder, rounds] = [process.argv[2]!, Number(process.argv[3])]

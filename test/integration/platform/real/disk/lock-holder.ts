@@ -1,4 +1,4 @@
-import { createRealPlatform } from '../../../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
 
 // Locks a folder, says so, and holds the lock until it is killed.
 await createRealPlatform().files.lockDirectory(process.argv[2]!)

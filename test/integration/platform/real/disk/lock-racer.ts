@@ -1,5 +1,9 @@
 import { parentPort } from 'node:worker_threads'
-import { createRealPlatform, type DirectoryLock, DirectoryLockedError } from '../../../../../src/platform/index.ts'
+import {
+  createRealPlatform,
+  type DirectoryLock,
+  DirectoryLockedError,
+} from '../../../../../src/foundation/platform/index.ts'
 
 // Tries to lock a folder at the same moment as the other racers; tells how it went, and releases when told to.
 const { files } = createRealPlatform()

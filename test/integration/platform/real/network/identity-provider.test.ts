@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
-import { readUrl } from '../../../../../src/platform/index.ts'
+import { readUrl } from '../../../../../src/foundation/platform/index.ts'
 
 test('readUrl() reads over http, follows no redirect, limits the size, and stops when aborted', async () => {
   const stopping = new AbortController()

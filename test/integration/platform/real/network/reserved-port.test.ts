@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from 'node:module'
 import net from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { nativeTimers, reservePort } from '../../../../../src/platform/index.ts'
+import { nativeTimers, reservePort } from '../../../../../src/foundation/platform/index.ts'
 
 const { connect } = net
 

@@ -3,10 +3,10 @@ import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { inspectRecords } from '../../../../../src/node/rescue/stored-records.ts'
+import { inspectRecords } from '../../../../../src/broker/node/rescue/stored-records.ts'
+import { createRealPlatform, openObjectStore } from '../../../../../src/foundation/platform/index.ts'
 import { retryingStore } from '../../../../../src/operations/backup/retrying-store.ts'
-import { createRealPlatform, openObjectStore } from '../../../../../src/platform/index.ts'
-import { sliceKey } from '../../../../../src/tiered/slices/index.ts'
+import { sliceKey } from '../../../../../src/storage/tiered/slices/index.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
 
 interface Reply {

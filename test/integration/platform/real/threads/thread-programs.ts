@@ -1,5 +1,5 @@
 import { threadId } from 'node:worker_threads'
-import type { ThreadProgram } from '../../../../../src/platform/index.ts'
+import type { ThreadProgram } from '../../../../../src/foundation/platform/index.ts'
 
 /** Says what it began with and where, then everything that it is told. */
 export const echoProgram: ThreadProgram<{ readonly greeting: string }> = {

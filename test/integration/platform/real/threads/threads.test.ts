@@ -1,7 +1,7 @@
 import { threadId } from 'node:worker_threads'
 import { describe, expect, test } from 'vitest'
-import { createRealThreads, type Thread } from '../../../../../src/platform/index.ts'
-import { preloads } from '../../../../../src/platform/real/threads/threads.ts'
+import { createRealThreads, type Thread } from '../../../../../src/foundation/platform/index.ts'
+import { preloads } from '../../../../../src/foundation/platform/real/threads/threads.ts'
 import { until } from '../../../../support/condition.ts'
 import { echoProgram, endingProgram, hangingProgram } from './thread-programs.ts'
 

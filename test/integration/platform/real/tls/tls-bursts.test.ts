@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { ReadBursts } from '../../../../../src/platform/real/tls/tls-bursts.ts'
+import { ReadBursts } from '../../../../../src/foundation/platform/real/tls/tls-bursts.ts'
 
 const socket = {}
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import type { HealthCode } from '../../../../../src/broker/node/index.ts'
 import type { HealthAnswer } from '../../../../../src/cli/connection/health-request.ts'
 import {
   decideStop,
@@ -8,7 +9,6 @@ import {
   type ProbeResult,
   type ProbeStep,
 } from '../../../../../src/cli/deploy/agent/decisions.ts'
-import type { HealthCode } from '../../../../../src/node/index.ts'
 
 const saying = (...problems: string[]): HealthAnswer => ({ ok: problems.length === 0, problems, warnings: [] })
 const having = (...codes: HealthCode[]): HealthAnswer => ({ ...saying(...codes.map(() => 'any words')), codes })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { Placement } from '../../../../../src/client/admin/reassignments.ts'
+import type { Placement } from '../../../../../src/client/engine/admin/reassignments.ts'
 import {
   type PlanBroker,
   planReassignments,

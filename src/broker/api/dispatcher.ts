@@ -1,0 +1,486 @@
+import { CoordinationError } from '../../control-plane/coordination/index.ts'
+import { certificatePrincipal, unrestricted } from '../../control-plane/security/index.ts'
+import { deferred, messageOf } from '../../foundation/base/index.ts'
+import {
+  type Answer,
+  type CloseAnswer,
+  ConnectionClosedError,
+  type ConnectionFacts,
+  type Conversation,
+  type RequestHandler,
+} from '../../foundation/network/index.ts'
+import {
+  type ApiMessage,
+  apiName,
+  apis,
+  decodeMessage,
+  ErrorCode,
+  encodeResponse,
+  type FetchRequest,
+  MalformedRequestError,
+  type MessageInput,
+  MessageTooLargeError,
+  type MessageType,
+  ownApis,
+  Reader,
+  type RequestHeader,
+  readRequestHeader,
+  takesChecksum,
+} from '../../foundation/protocol/index.ts'
+import type { Fields } from './access/access.ts'
+import { handshakeAfter } from './access/audience.ts'
+import { withEnforcement } from './access/enforcement.ts'
+import { LoginGate } from './access/login-gate.ts'
+import type { Reply, RequestContext, ServedApi } from './api.ts'
+import { withAudit } from './audit/rule.ts'
+import { auditRules } from './audit/rules.ts'
+import { ClientSoftware } from './client-software.ts'
+import { errorCodeOfFault } from './errors.ts'
+import { dataApiKeys, type Forward, type Forwarding } from './forwarding.ts'
+import { apiVersionsFallback } from './handlers/api-versions.ts'
+import { replicaOf } from './handlers/fetch.ts'
+import { logRefusal } from './limits/log-refusal.ts'
+import { withMetadataBudget } from './limits/metadata-budget.ts'
+import {
+  type HeapShare,
+  heapBytesOf,
+  LargeRequests,
+  maxResponseBytesOf,
+  maxTextBytesOf,
+} from './limits/request-limits.ts'
+import { ApiProbe } from './probe.ts'
+import { requestQuotaOf } from './quotas/request-quota.ts'
+import { charge } from './quotas/throttling.ts'
+import type { ClientSteering, SteeredClient } from './routing/client-steering.ts'
+import { withReason } from './routing/outage.ts'
+import type { ApiServices, DataServices } from './services.ts'
+import { Session } from './session.ts'
+
+/** Stands between a decoded request and its handler. Tests inject faults with it. */
+export interface Interceptor {
+  /** While false, requests go straight to their handlers. */
+  readonly isActive: boolean
+  intercept(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']>
+}
+
+/** A response may be encoded outside its client's turn. For a small one, a charge would cost as much as the encoding. */
+const minChargedMs = 0.05
+
+/**
+ * These are of no use to a client that has closed its connection. All other brief APIs change something. That includes the
+ * heartbeats of the newer groups, with which a member leaves. ShareFetch counts as a read, because it would acquire records.
+ */
+const briefReadsAndJoins: ReadonlySet<number> = new Set(
+  [apis.ApiVersions, apis.FindCoordinator, apis.JoinGroup, apis.SyncGroup, apis.Heartbeat, ownApis.Replicate].map(
+    ({ key }) => key,
+  ),
+)
+
+/** A request with this many elements is decoded, handled and encoded in separate turns of the event loop. */
+const minElementsForTurns = 20_000
+
+interface Steering {
+  /** Undefined with `client.steering.enable=false`. */
+  readonly steering?: ClientSteering | undefined
+}
+
+/**
+ * Routes a frame to its API and encodes the reply. As in Kafka, a malformed request or an unserved key or version closes
+ * the connection. An exception in a handler becomes an error code.
+ *
+ * Invariant: the heap that a request causes and the size of its response are bounded here, for every API. See
+ * `limits/request-limits.ts`. A handler must only see to it that one element costs a bounded amount, also if it is repeated.
+ */
+export class Dispatcher implements RequestHandler {
+  readonly #interceptor: Interceptor | undefined
+  readonly #services: DataServices & Steering
+  readonly #forwarding: Forwarding | undefined
+  readonly #served: ReadonlyMap<number, ServedApi>
+  readonly #software: ClientSoftware
+  readonly #largeRequests: LargeRequests
+  readonly #maxTextBytes: number
+  readonly #maxResponseBytes: number
+  readonly #probes: ReadonlyMap<number, ApiProbe>
+  readonly #fetchProbes: Readonly<Record<'FetchConsumer' | 'FetchFollower', ApiProbe>>
+
+  constructor(services: ApiServices & Steering, served: readonly ServedApi[], interceptor?: Interceptor)
+  /** A data thread's dispatcher. It handles only the APIs of `dataApiKeys`. */
+  constructor(
+    services: DataServices & Steering,
+    served: readonly ServedApi[],
+    interceptor: Interceptor | undefined,
+    forwarding: Forwarding,
+  )
+  constructor(
+    services: DataServices & Steering,
+    served: readonly ServedApi[],
+    interceptor?: Interceptor,
+    forwarding?: Forwarding,
+  ) {
+    this.#forwarding = forwarding
+    this.#services = services
+    this.#interceptor = interceptor
+    const audited = served.map((each) => withAudit(withMetadataBudget(each), auditRules.get(each.api.key)))
+    this.#served = new Map(audited.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
+    this.#largeRequests = new LargeRequests(services.platform.memory, services.platform.timers, (waitingCount) =>
+      services.log.warn({ waitingCount }, 'large requests have waited long for heap, and begin beyond their limit'),
+    )
+    this.#maxTextBytes = maxTextBytesOf(services.platform.memory)
+    this.#maxResponseBytes = maxResponseBytesOf(services)
+    this.#software = new ClientSoftware(services.metrics)
+    this.#probes = new Map(served.map(({ api }) => [api.key, new ApiProbe(services.metrics, api.name, api.response)]))
+    this.#fetchProbes = {
+      FetchConsumer: new ApiProbe(services.metrics, 'FetchConsumer', apis.Fetch.response),
+      FetchFollower: new ApiProbe(services.metrics, 'FetchFollower', apis.Fetch.response),
+    }
+  }
+
+  mayOverlap(apiKey: number): boolean {
+    return this.#served.get(apiKey)?.overlaps === true
+  }
+
+  isBrief(apiKey: number): boolean {
+    return this.#served.get(apiKey)?.brief === true
+  }
+
+  /** An API that is not served counts too, so that its refusal stops the requests behind it. */
+  isChange(apiKey: number): boolean {
+    if (auditRules.has(apiKey) || !this.#served.has(apiKey)) return true
+    return (this.isBrief(apiKey) || this.mayOverlap(apiKey)) && !briefReadsAndJoins.has(apiKey)
+  }
+
+  open(connection: ConnectionFacts): Conversation {
+    const rules = this.#services.config.listenerTls.get(connection.listenerName)?.principalRules
+    const principal = certificatePrincipal(connection.peerCertificate, rules)
+    if ('close' in principal) return { handle: () => ({ ...principal, repeats: true }) }
+    const session = new Session(connection)
+    connection.loop.meter = session.requestMeter
+    session.principal = principal
+    this.#software.open(session)
+    const steered = connection.isInProcess ? undefined : this.#services.steering?.open(session)
+    session.steering = steered
+    const forward = this.#forwarding?.(connection)
+    const conversation: Conversation = {
+      handle: (frame) =>
+        steered?.screen(frame) ??
+        (forward === undefined || frame.length < 8 || dataApiKeys.has(frame.readInt16BE(0))
+          ? this.#handle(frame, session, steered)
+          : forwardFrom(session, frame, forward)),
+      close: () => {
+        this.#software.close(session)
+        steered?.close()
+      },
+    }
+    const authenticator = this.#services.authenticators.get(connection.listenerName)
+    return authenticator === undefined || connection.isInProcess
+      ? conversation
+      : new LoginGate(session, authenticator, conversation)
+  }
+
+  /** The other end of a data thread's `Forwarding`. That thread has done the login. */
+  openForwarded(connection: ConnectionFacts): Forward {
+    const session = new Session(connection)
+    connection.loop.meter = session.requestMeter
+    return (frame, { principal, isLibrdkafka, handshake, loginLeftMs }) => {
+      // The authorizer knows a principal by its identity, and each request brings a clone.
+      if (principal.name !== session.principal.name || principal.type !== session.principal.type)
+        session.principal = principal
+      session.isLibrdkafka = isLibrdkafka
+      session.handshake = handshake
+      const { clock } = this.#services.platform
+      const endMs = loginLeftMs === undefined ? undefined : clock.monotonic() + loginLeftMs
+      session.loginLeftMs = endMs === undefined ? undefined : () => Math.max(0, endMs - clock.monotonic())
+      return this.#handle(frame, session)
+    }
+  }
+
+  #handle(frame: Buffer, session: Session, steered?: SteeredClient): Answer | Promise<Answer> {
+    if (frame.length < 8) return { close: `A request of ${frame.length} bytes has no header` }
+    if (session.largeRequestBegun !== undefined)
+      return session.largeRequestBegun.then(() => this.#handle(frame, session, steered))
+    const reader = new Reader(frame)
+    reader.maxTextBytes = this.#maxTextBytes
+    let header: RequestHeader = { ...headerStart(frame), clientId: null }
+    const served = this.#served.get(header.apiKey)
+    if (served === undefined) return refusal(withClientId(header, frame), 'This API is not supported')
+    const { min, max } = served.versions
+    if (header.apiVersion < min || header.apiVersion > max) {
+      if (served.api.key !== apis.ApiVersions.key) {
+        return refusal(withClientId(header, frame), `This API version is not supported; expected ${min} to ${max}`)
+      }
+      return { chunks: encodeResponse(apis.ApiVersions.response, 0, header.correlationId, apiVersionsFallback(served)) }
+    }
+    const { quotas, coordination, platform } = this.#services
+    const startMs = quotas.request.isInUse(coordination.image) ? platform.clock.monotonic() : undefined
+    let request: object
+    try {
+      header = readRequestHeader(reader)
+      identify(session, header)
+      if (takesChecksum(served.api.request, header.apiVersion))
+        session.frames.verify(frame, frame.length - reader.remaining)
+      if (session.frames.isInUse) header = { ...header, isChecked: true }
+      request = decodeMessage(served.api.request, header.apiVersion, reader)
+    } catch (error) {
+      if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
+      throw error
+    }
+    const heapBytes = heapBytesOf(reader)
+    // A broker's request never waits for heap, because the requests that hold the heap may be waiting for it.
+    if (heapBytes === 0 || (isBetweenBrokers(served, header, request) && this.#mayActAsBroker(session)))
+      return this.#answer(served, header, request, frame.length, session, steered, startMs)
+    const share = this.#largeRequests.take(heapBytes)
+    const takesTurns = reader.elementCount >= minElementsForTurns
+    // A request that waits must not keep its objects, so it is decoded again.
+    const large = { frame, share, takesTurns, request: share.room === undefined ? request : undefined }
+    return this.#answerLarge(served, header, large, session, steered, startMs)
+  }
+
+  #mayActAsBroker(session: Session): boolean {
+    const { authorizer, coordination } = this.#services
+    return authorizer?.permissionsOf(session, coordination.image).has('clusterAction', 'cluster') ?? true
+  }
+
+  async #answerLarge(
+    served: ServedApi,
+    header: RequestHeader,
+    { frame, share, takesTurns, request }: LargeRequest,
+    session: Session,
+    steered: SteeredClient | undefined,
+    startMs: number | undefined,
+  ): Promise<Answer> {
+    const { clock } = this.#services.platform
+    const { loop } = session.connection
+    const decodingMs = startMs === undefined ? undefined : clock.monotonic() - startMs
+    const begun = deferred<void>()
+    const letOthersBegin = () => {
+      if (session.largeRequestBegun === begun.promise) session.largeRequestBegun = undefined
+      begun.resolve()
+    }
+    session.largeRequestBegun = begun.promise
+    try {
+      if (share.room !== undefined) await share.room.then(() => loop.nextTurn())
+      const decoded = request ?? decodeAgain(served, frame)
+      if (takesTurns) await loop.nextTurn()
+      const sinceMs = decodingMs === undefined ? undefined : clock.monotonic() - decodingMs
+      const answer = this.#answer(served, header, decoded, frame.length, session, steered, sinceMs, {
+        takesTurns,
+        share,
+      })
+      letOthersBegin()
+      return await answer
+    } finally {
+      letOthersBegin()
+      share.release()
+    }
+  }
+
+  /** Counts the kinds of fetches and of clients, which only a request's body shows. */
+  #classify({ key: apiKey, name }: ServedApi['api'], request: object, context: RequestContext): void {
+    const { apiVersion, session, permissions } = context
+    if (apiKey === apis.Fetch.key || apiKey === ownApis.Replicate.key) {
+      const isConsumer = apiKey === apis.Fetch.key && replicaOf(request as FetchRequest, apiVersion) < 0
+      const kind = isConsumer ? 'FetchConsumer' : 'FetchFollower'
+      this.#fetchProbes[kind].countRequest(apiVersion)
+      session.connection.classifyRequest?.(kind)
+      const isFollower = !isConsumer && permissions.has('clusterAction', 'cluster')
+      session.connection.loop.replicationApi = isFollower ? name : undefined
+    } else if (apiKey === apis.ApiVersions.key) {
+      const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
+      session.handshake = handshakeAfter(session.handshake, apiVersion, clientSoftwareName, clientSoftwareVersion)
+      this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
+    }
+  }
+
+  #answer(
+    served: ServedApi,
+    header: RequestHeader,
+    request: object,
+    requestBytes: number,
+    session: Session,
+    steered: SteeredClient | undefined,
+    /** The time before decoding. Undefined if no client has a request quota. */
+    startMs: number | undefined,
+    large?: Pick<LargeRequest, 'takesTurns' | 'share'>,
+  ): Answer | Promise<Answer> {
+    const { apiVersion, clientId } = header
+    const { connection } = session
+    const { clock } = this.#services.platform
+    const probe = this.#probes.get(header.apiKey)!
+    probe.countRequest(apiVersion)
+    // A data thread gets here only for the handlers that take a `DataContext`.
+    const services = this.#services as ApiServices
+    const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
+    const context: RequestContext = {
+      apiVersion,
+      clientId,
+      connection,
+      session,
+      permissions,
+      requestBytes,
+      services,
+      maxPollMs: large?.share.maxPollMs,
+    }
+    this.#classify(served.api, request, context)
+    const { kind } = connection.loop
+    const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
+    session.requestMeter.quota = quota
+    const done = (reply: Reply<MessageInput<ApiMessage>>, isRefusal = false): Answer => {
+      const nowMs = clock.monotonic()
+      const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
+      let response: Answer
+      try {
+        response = encode(served, header, reply, muteMs, this.#maxResponseBytes)
+      } catch (error) {
+        if (!(error instanceof MessageTooLargeError)) throw error
+        return isRefusal
+          ? refusal(header, error.message)
+          : this.#refuseTooLarge(served, header, request, context, error, done)
+      }
+      if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
+      const encodingMs = clock.monotonic() - nowMs
+      if (encodingMs >= minChargedMs || quota !== undefined) connection.loop.charge(encodingMs, kind)
+      return response
+    }
+    const failed = (fault: unknown): Answer => {
+      if (fault instanceof MessageTooLargeError)
+        return this.#refuseTooLarge(served, header, request, context, fault, done)
+      if (fault instanceof ConnectionClosedError) return { close: fault.message, isLogged: true }
+      const fields = { peer: connection.peer, ...detailsOf(header), error: fault }
+      if (fault instanceof CoordinationError) {
+        // Not a bug: there is no controller, or the client's timeout was too short.
+        this.#services.log.warn(fields, 'request failed: the controller is unavailable')
+      } else {
+        this.#services.log.error(fields, 'request failed')
+      }
+      const body = served.errorResponse(request as never, errorCodeOfFault(fault), apiVersion)
+      const reason = fault instanceof CoordinationError ? this.#services.coordination.outage?.reason : undefined
+      return done({ body: reason === undefined ? body : withReason(body, reason) })
+    }
+    let reply: ReturnType<ServedApi['handle']>
+    try {
+      reply = steered?.isActive
+        ? steered.intercept(served, request, context, () => this.#callHandler(served, request, context))
+        : this.#callHandler(served, request, context)
+    } catch (fault) {
+      return failed(fault)
+    }
+    // Charged at once, so that this response has the throttle time. The meter counts the rest of the request's work.
+    if (quota !== undefined) charge(quota, session.requestMeter.prepay(clock.monotonic() - startMs!), context)
+    if (large?.takesTurns) reply = Promise.resolve(reply).then((made) => connection.loop.nextTurn().then(() => made))
+    return reply instanceof Promise ? reply.then(done, failed) : done(reply)
+  }
+
+  #refuseTooLarge(
+    served: ServedApi,
+    header: RequestHeader,
+    request: object,
+    context: RequestContext,
+    { message }: MessageTooLargeError,
+    done: (reply: Reply<MessageInput<ApiMessage>>, isRefusal: true) => Answer,
+  ): Answer {
+    // An error code would tell the client that its change was not made.
+    if (this.isChange(header.apiKey)) return refusal(header, message)
+    logRefusal(context, served.api, message)
+    const body = served.errorResponse(request as never, ErrorCode.MESSAGE_TOO_LARGE, header.apiVersion)
+    return done({ body: withReason(body, message) }, true)
+  }
+
+  #callHandler(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']> {
+    return this.#interceptor?.isActive
+      ? this.#interceptor.intercept(served, request, context)
+      : served.handle(request as never, context)
+  }
+}
+
+interface LargeRequest {
+  readonly frame: Buffer
+  readonly share: HeapShare
+  readonly takesTurns: boolean
+  /** Undefined if it has to wait. */
+  readonly request: object | undefined
+}
+
+/** True for the requests that brokers send to each other while a client's request waits for them. */
+function isBetweenBrokers({ api, access }: ServedApi, { apiVersion }: RequestHeader, request: object): boolean {
+  if (api === apis.Fetch) return replicaOf(request as FetchRequest, apiVersion) >= 0
+  if (api === apis.ListOffsets || api === apis.OffsetForLeaderEpoch)
+    return (request as { replicaId: number }).replicaId >= 0
+  if (api === apis.AddPartitionsToTxn) return apiVersion >= 4
+  return api === apis.WriteTxnMarkers || access.cluster === 'clusterAction'
+}
+
+function decodeAgain({ api }: ServedApi, frame: Buffer): object {
+  const reader = new Reader(frame)
+  return decodeMessage(api.request, readRequestHeader(reader).apiVersion, reader)
+}
+
+/** Names the account that the connection's work is charged to. */
+function identify({ connection, principal }: Session, { clientId }: RequestHeader): void {
+  connection.loop.identify(connection.awaitsLogin ? undefined : principal.name, clientId ?? '')
+}
+
+function forwardFrom(session: Session, frame: Buffer, forward: Forward): Answer | Promise<Answer> {
+  try {
+    identify(session, readRequestHeader(new Reader(frame)))
+  } catch (error) {
+    // The first thread refuses a malformed request.
+    if (!(error instanceof MalformedRequestError)) throw error
+  }
+  const { principal, isLibrdkafka, handshake } = session
+  return forward(frame, { principal, isLibrdkafka, handshake, loginLeftMs: session.loginLeftMs?.() })
+}
+
+/** With a positive `muteMs`, the response has that throttle time. Throws `MessageTooLargeError`. */
+function encode(
+  served: ServedApi,
+  header: RequestHeader,
+  reply: Reply<MessageInput<ApiMessage>>,
+  muteMs: number,
+  maxBytes: number,
+): Answer {
+  if (reply === 'none') return muteMs > 0 ? { chunks: [], muteMs } : reply
+  if ('close' in reply) return { ...reply, details: detailsOf(header) }
+  const { release, isLast } = reply
+  const body = muteMs > 0 && !isLast ? { ...reply.body, throttleTimeMs: muteMs } : reply.body
+  const { apiVersion, correlationId, isChecked } = header
+  let chunks: Buffer[]
+  try {
+    chunks = encodeResponse(served.api.response, apiVersion, correlationId, body, isChecked, maxBytes)
+  } catch (error) {
+    release?.()
+    throw error
+  }
+  if (isLast) {
+    const farewell = Buffer.concat(chunks)
+    release?.()
+    return { close: 'The last response was sent', farewell, isLogged: true }
+  }
+  const answer = release === undefined ? { chunks } : { chunks, release }
+  return muteMs > 0 ? { ...answer, muteMs } : answer
+}
+
+/** Characters of a client id that a log line has: a client could otherwise fill the disk with it. */
+const maxLoggedLength = 200
+
+/** The part of a header that all versions of all APIs share. */
+function headerStart(frame: Buffer): Omit<RequestHeader, 'clientId'> {
+  return { apiKey: frame.readInt16BE(0), apiVersion: frame.readInt16BE(2), correlationId: frame.readInt32BE(4) }
+}
+
+/** The client id has the same place in every version, so the log can name a client whose request is not understood. */
+function withClientId(header: RequestHeader, frame: Buffer): RequestHeader {
+  try {
+    return { ...header, clientId: new Reader(frame.subarray(8)).nullableString() }
+  } catch (error) {
+    if (error instanceof MalformedRequestError) return header
+    throw error
+  }
+}
+
+function refusal(header: RequestHeader, reason: string): CloseAnswer {
+  return { close: reason, details: detailsOf(header) }
+}
+
+function detailsOf({ apiKey, apiVersion, clientId }: RequestHeader): Readonly<Record<string, unknown>> {
+  return { api: apiName(apiKey), apiKey, apiVersion, clientId: clientId?.slice(0, maxLoggedLength) ?? null }
+}

@@ -1,0 +1,408 @@
+import { maxTimerMs, type Uuid, zeroUuid } from '../../../foundation/base/index.ts'
+import { isStorable } from '../../../foundation/protocol/index.ts'
+import { type Now, type Ticket, tombstoneBatchBytes } from '../runtime/index.ts'
+import type { GroupConfig } from './config.ts'
+import type { GroupContext } from './context.ts'
+import { Effects } from './effects.ts'
+import type { Group } from './group.ts'
+import type { GroupTable } from './group-table.ts'
+import type { CommittedOffset, GroupRecord } from './records.ts'
+import type {
+  DeleteGroupResponse,
+  FetchedOffset,
+  OffsetCommitRequest,
+  OffsetCommitResponse,
+  OffsetDeleteRequest,
+  OffsetDeleteResponse,
+  OffsetFetchRequest,
+  OffsetFetchResponse,
+} from './types.ts'
+
+type Groups = Pick<GroupTable, 'get' | 'values'>
+
+/** Offsets that one turn of a sweep looks at. */
+const offsetsPerTurn = 5000
+
+/** A topic that is gone; by its id too, as a topic of the same name may have taken its place. */
+export interface DeletedTopic {
+  readonly topic: string
+  readonly topicId: Uuid
+}
+
+/** A walk over the groups of one partition that takes several turns. The groups may change between turns. */
+class Sweep {
+  readonly groups: Groups
+  /**
+   * The group with tombstones that did not fit into the last batch. Only its id is kept, because by the next turn the group
+   * may be deleted, or replaced by one with members.
+   */
+  unfinishedId: string | undefined
+  readonly #left: Iterator<Group, undefined>
+
+  constructor(groups: Groups) {
+    this.groups = groups
+    this.#left = groups.values()
+  }
+
+  /** Visits groups until the turn or `batch` is full. `visit` returns how many offsets it looked at. */
+  turn(batch: TombstoneBatch, visit: (group: Group) => number): 'done' | 'more' {
+    for (let looked = 0; looked < offsetsPerTurn && !batch.isFull; ) {
+      const unfinished = this.unfinishedId === undefined ? undefined : this.groups.get(this.unfinishedId)
+      const group = unfinished ?? this.#left.next().value
+      if (group === undefined) return 'done'
+      looked += 1 + visit(group)
+      this.unfinishedId = batch.hasOverflowed ? group.groupId : undefined
+    }
+    return 'more'
+  }
+}
+
+/** Progress of removing deleted topics' offsets from the groups of one partition. */
+export abstract class OffsetRemoval {
+  #sweep: Sweep | undefined
+
+  /** False if no offset under this name is covered. */
+  abstract concerns(topic: string): boolean
+  abstract covers(topic: string, topicId: Uuid): boolean
+
+  /** Starts over if the groups were reloaded. */
+  sweepOf(groups: Groups): Sweep {
+    if (groups !== this.#sweep?.groups) this.#sweep = new Sweep(groups)
+    return this.#sweep
+  }
+
+  restart(): void {
+    this.#sweep = undefined
+  }
+}
+
+/** Covers topics whose deletion this broker has just seen. */
+export class TopicDeletion extends OffsetRemoval {
+  /** By name. Several deleted topics may have had the same name. */
+  readonly #topics: ReadonlyMap<string, readonly DeletedTopic[]>
+
+  constructor(topics: readonly DeletedTopic[]) {
+    super()
+    this.#topics = Map.groupBy(topics, ({ topic }) => topic)
+  }
+
+  concerns(topic: string): boolean {
+    return this.#topics.has(topic)
+  }
+
+  covers(topic: string, topicId: Uuid): boolean {
+    return this.#topics.get(topic)?.some((each) => topicId === zeroUuid || each.topicId === topicId) ?? false
+  }
+}
+
+/**
+ * Covers topics that were deleted while the groups had no working coordinator. Their offsets would make consumers skip
+ * the first records of a new topic with the same name. Offsets without a topic id stay, and so do those of a topic that the
+ * metadata has only lost.
+ */
+export class MissedDeletions extends OffsetRemoval {
+  readonly #wasDeleted: (topicId: Uuid) => boolean
+
+  constructor(wasDeleted: (topicId: Uuid) => boolean) {
+    super()
+    this.#wasDeleted = wasDeleted
+  }
+
+  concerns(): boolean {
+    return true
+  }
+
+  covers(_topic: string, topicId: Uuid): boolean {
+    return topicId !== zeroUuid && this.#wasDeleted(topicId)
+  }
+}
+
+/** A member's commit also counts as its heartbeat. */
+interface Sessions {
+  renewSession(groupId: string, memberId: string, effects: Effects): void
+}
+
+const nothingCommitted = { offset: -1, leaderEpoch: -1, metadata: '' } as const
+
+/**
+ * The rules of committed offsets: who may commit and delete them, and when they are forgotten. A deletion also removes
+ * offsets in open transactions. An offset does not expire while a transaction has one for its partition.
+ *
+ * When an offset is forgotten (none of these: it is kept):
+ *
+ *     its own expiry time is set                     at that time
+ *     group Empty, was a group of members            retention after it became Empty
+ *     group of nobody, only commits                  retention after the commit
+ *     group of consumers, Stable, reads other topics retention after the commit
+ */
+export class OffsetRules {
+  readonly #config: GroupConfig
+  readonly #groups: Groups
+  readonly #members: Sessions
+  readonly #context: GroupContext
+  /** The expiry in progress. */
+  #sweep: Sweep | undefined
+
+  constructor(config: GroupConfig, groups: Groups, members: Sessions, context: GroupContext) {
+    this.#context = context
+    this.#config = config
+    this.#groups = groups
+    this.#members = members
+  }
+
+  commit(
+    request: OffsetCommitRequest,
+    ticket: Ticket<OffsetCommitResponse>,
+    now: Now,
+    isTransactional = false,
+  ): Effects {
+    const effects = new Effects(now)
+    const { groupId, generationId, retentionTimeMs } = request
+    const group = this.#groups.get(groupId)
+    if (group === undefined) {
+      if (generationId >= 0) {
+        const reason = request.reportsUnknownGroup ? 'group-id-not-found' : 'illegal-generation'
+        return effects.answer(ticket, { ok: false, reason })
+      }
+    } else {
+      const reason = group.refusalOfCommit(request, isTransactional)
+      if (reason !== null) return effects.answer(ticket, { ok: false, reason })
+      if (!isTransactional) this.#members.renewSession(groupId, request.memberId, effects)
+    }
+    // The request may have waited since its topics were looked up, and their deletion has removed its offsets already.
+    const exists = request.topics.map(({ topicId }) => (this.#context.fateOf?.(topicId) ?? 'exists') === 'exists')
+    const topics = request.topics.map(({ topic, topicId, partitions }, index) => ({
+      topic,
+      partitions: partitions.map(({ partition, offset, leaderEpoch, metadata }) => {
+        if (!exists[index]) return { partition, reason: 'unknown-topic-or-partition' as const }
+        const length = metadata?.length ?? 0
+        if (metadata !== null && (length > this.#config.offsetMetadataMaxBytes || !isStorable(metadata))) {
+          return { partition, reason: 'offset-metadata-too-large' as const }
+        }
+        if (!Number.isSafeInteger(offset)) return { partition, reason: 'offset-out-of-range' as const }
+        const value: CommittedOffset = {
+          offset,
+          leaderEpoch,
+          metadata: metadata ?? '',
+          commitTimestampMs: now.wallMs,
+          expireTimestampMs: retentionTimeMs < 0 ? -1 : Math.min(now.wallMs + retentionTimeMs, Number.MAX_SAFE_INTEGER),
+          topicId,
+        }
+        effects.records.push({ kind: 'offset', groupId, topic, partition, value })
+        return { partition, reason: null }
+      }),
+    }))
+    return effects.answer(ticket, { ok: true, topics })
+  }
+
+  fetch(request: OffsetFetchRequest, ticket: Ticket<OffsetFetchResponse>, now: Now): Effects {
+    const { groupId, topics, requireStable } = request
+    const group = this.#groups.get(groupId)
+    const reason = group?.refusalOfFetch?.(request) ?? null
+    if (reason !== null) return new Effects(now).answer(ticket, { ok: false, groupId, reason })
+    const isDeleted = this.#deletionCheck()
+    const answerOf = (
+      topic: string,
+      partition: number,
+      committed = group?.offsets.get(topic, partition),
+    ): FetchedOffset =>
+      requireStable === true && group?.pendingOffsets.has(topic, partition) === true
+        ? { partition, ...nothingCommitted, isUnstable: true }
+        : fetched(partition, committed && isDeleted(committed) ? undefined : committed)
+    const answered = (topics ?? []).map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.map((partition) => answerOf(topic, partition)),
+    }))
+    if (topics === null && group !== undefined) {
+      // Monitoring asks this for every group, so the maps are walked once and not copied.
+      for (const [topic, offsets] of group.offsets.byTopic) {
+        const partitions: FetchedOffset[] = []
+        for (const [partition, committed] of offsets)
+          if (!isDeleted(committed)) partitions.push(answerOf(topic, partition, committed))
+        if (partitions.length > 0) answered.push({ topic, partitions })
+      }
+    }
+    return new Effects(now).answer(ticket, { ok: true, groupId, topics: answered })
+  }
+
+  /**
+   * Finds the offsets of deleted topics, whose tombstones may not be written yet. Another topic id alone says nothing: a topic
+   * that the metadata has lost is refilled under a new id, and keeps its offsets.
+   */
+  #deletionCheck(): (committed: CommittedOffset) => boolean {
+    let last = { topicId: zeroUuid, isDeleted: false }
+    return ({ topicId }) => {
+      if (topicId !== last.topicId) last = { topicId, isDeleted: this.#context.fateOf?.(topicId) === 'deleted' }
+      return last.isDeleted
+    }
+  }
+
+  deleteOffsets(request: OffsetDeleteRequest, ticket: Ticket<OffsetDeleteResponse>, now: Now): Effects {
+    const effects = new Effects(now)
+    const { groupId } = request
+    const group = this.#groups.get(groupId)
+    if (group === undefined || group.type === 'share') {
+      return effects.answer(ticket, { ok: false, reason: 'group-id-not-found' })
+    }
+    // Members of a group of consumers may still read other topics; of other kinds of groups nothing is known.
+    if (!group.isEmpty && group.protocolType !== 'consumer') {
+      return effects.answer(ticket, { ok: false, reason: 'non-empty-group' })
+    }
+    const subscribed = group.subscribedTopics()
+    const topics = request.topics.map(({ topic, partitions }) => {
+      const isRead = !group.isEmpty && (subscribed === undefined || subscribed.has(topic))
+      return {
+        topic,
+        partitions: partitions.map((partition) => {
+          if (isRead) return { partition, reason: 'group-subscribed-to-topic' as const }
+          if (group.offsets.get(topic, partition) !== undefined || group.pendingOffsets.has(topic, partition)) {
+            effects.records.push({ kind: 'offset', groupId, topic, partition, value: null })
+          }
+          return { partition, reason: null }
+        }),
+      }
+    })
+    return effects.answer(ticket, { ok: true, topics })
+  }
+
+  /**
+   * Answers 'more' while offsets are left: a group may have more than one batch takes. Answers 'share' for a share group,
+   * whose state in another topic must go first.
+   */
+  deleteGroup(groupId: string, ticket: Ticket<DeleteGroupResponse['reason'] | 'more' | 'share'>, now: Now): Effects {
+    const effects = new Effects(now)
+    const group = this.#groups.get(groupId)
+    if (group === undefined) return effects.answer(ticket, 'group-id-not-found')
+    if (!group.isEmpty) return effects.answer(ticket, 'non-empty-group')
+    if (group.type === 'share') return effects.answer(ticket, 'share')
+    const batch = new TombstoneBatch()
+    for (const [topic, partition] of [...group.offsets, ...group.pendingOffsets.latest()]) {
+      if (!batch.add({ kind: 'offset', groupId, topic, partition, value: null })) break
+    }
+    batch.writeTo(effects)
+    if (batch.isFull) return effects.answer(ticket, 'more')
+    effects.records.push(...group.tombstones())
+    return effects.answer(ticket, null)
+  }
+
+  /** Deletes the offsets of deleted topics in chunks. Answers 'more' while some remain. */
+  deleteTopics(deletion: OffsetRemoval, ticket: Ticket<'done' | 'more'>, now: Now): Effects {
+    const effects = new Effects(now)
+    const batch = new TombstoneBatch()
+    const progress = deletion.sweepOf(this.#groups).turn(batch, (group) => {
+      let looked = group.offsets.byTopic.size
+      const forget = (topic: string, partition: number, { topicId }: CommittedOffset) => {
+        if (deletion.covers(topic, topicId))
+          batch.add({ kind: 'offset', groupId: group.groupId, topic, partition, value: null })
+      }
+      for (const [topic, partitions] of group.offsets.byTopic) {
+        if (!deletion.concerns(topic)) continue
+        looked += partitions.size
+        for (const [partition, committed] of partitions) forget(topic, partition, committed)
+      }
+      for (const pending of group.pendingOffsets.latest()) forget(...pending)
+      return looked
+    })
+    batch.writeTo(effects)
+    effects.onRefused = () => {
+      deletion.restart()
+      return {}
+    }
+    return effects.answer(ticket, progress)
+  }
+
+  scheduleSweep(effects: Effects, delayMs = this.#config.offsetsRetentionCheckIntervalMs): void {
+    effects.setTimer('expire-offsets', Math.min(delayMs, maxTimerMs), { kind: 'expire-offsets' })
+  }
+
+  /** One turn of a sweep over all groups: writes tombstones for what is too old, and goes on in the next turn. */
+  onExpireTimer(now: Now): Effects {
+    const effects = new Effects(now)
+    const sweep = this.#sweep ?? new Sweep(this.#groups)
+    const batch = new TombstoneBatch()
+    const progress = sweep.turn(batch, (group) => {
+      this.#expire(group, batch, now.expiryMs)
+      return group.offsets.size
+    })
+    this.#sweep = progress === 'more' ? sweep : undefined
+    batch.writeTo(effects)
+    this.scheduleSweep(effects, this.#sweep === undefined ? undefined : 0)
+    effects.onRefused = (reason, later) => {
+      if (reason === 'record-too-large') {
+        // A new sweep would stop at the same batch, and never reach the groups behind it.
+        sweep.unfinishedId = undefined
+        return {}
+      }
+      const next = new Effects(later)
+      this.#sweep = undefined
+      this.scheduleSweep(next)
+      return next
+    }
+    return effects
+  }
+
+  #expire(group: Group, batch: TombstoneBatch, expiryMs: number): void {
+    const { groupId, offsets, pendingOffsets } = group
+    const isExpired = this.#expiryOf(group, expiryMs)
+    let kept = 0
+    for (const [topic, partitions] of offsets.byTopic) {
+      for (const [partition, committed] of partitions) {
+        const goes =
+          isExpired(topic, committed) &&
+          !pendingOffsets.has(topic, partition) &&
+          batch.add({ kind: 'offset', groupId, topic, partition, value: null })
+        if (!goes) kept++
+      }
+    }
+    if (kept === 0 && pendingOffsets.isEmpty && group.isEmpty && !group.expectsMembers) {
+      batch.add(...group.tombstones())
+    }
+  }
+
+  #expiryOf(group: Group, expiryMs: number): (topic: string, committed: CommittedOffset) => boolean {
+    const { offsetsRetentionMs } = this.#config
+    const { isEmpty, emptySinceMs } = group
+    const subscribed = group.isStable ? group.subscribedTopics() : undefined
+    return (topic, { commitTimestampMs, expireTimestampMs }) => {
+      const isUnused = isEmpty || (subscribed !== undefined && !subscribed.has(topic))
+      if (!isUnused) return false
+      if (expireTimestampMs >= 0) return expiryMs >= expireTimestampMs
+      return expiryMs - (emptySinceMs ?? commitTimestampMs) >= offsetsRetentionMs
+    }
+  }
+}
+
+/** Tombstones for one append. The first one always fits. */
+class TombstoneBatch {
+  readonly #records: GroupRecord[] = []
+  /** True once a record was left out. */
+  hasOverflowed = false
+  #bytes = 0
+
+  get isFull(): boolean {
+    return this.#bytes >= tombstoneBatchBytes
+  }
+
+  /** Adds all records, or none if the batch is full. Returns false in that case. */
+  add(...records: readonly GroupRecord[]): boolean {
+    if (this.isFull) this.hasOverflowed = true
+    else for (const record of records) this.#push(record)
+    return !this.hasOverflowed
+  }
+
+  writeTo(effects: Effects): void {
+    effects.records.push(...this.#records)
+    effects.isDivisible = true
+  }
+
+  #push(record: GroupRecord): void {
+    this.#records.push(record)
+    // At most three bytes for a UTF-16 code unit, and the framing.
+    this.#bytes += 3 * (record.groupId.length + (record.kind === 'offset' ? record.topic.length : 0)) + 32
+  }
+}
+
+function fetched(partition: number, committed: CommittedOffset | undefined): FetchedOffset {
+  const { offset, leaderEpoch, metadata } = committed ?? nothingCommitted
+  return { partition, offset, leaderEpoch, metadata }
+}

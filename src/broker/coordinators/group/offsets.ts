@@ -1,0 +1,192 @@
+import { emptyMapBytes, mapEntryBytes, stringBytes, type Uuid } from '../../../foundation/base/index.ts'
+import { type KeptText, keepText, outsideTextBytes, textBytes, textOf } from '../runtime/index.ts'
+import type { CommittedOffset } from './records.ts'
+
+/** The offsets of one group, by topic and partition. */
+export class GroupOffsets {
+  readonly #topics = new Map<string, TopicOffsets>()
+  #size = 0
+  #sizeBytes = 56 + emptyMapBytes
+  #outsideBytes = 0
+
+  /** Partitions with an offset. */
+  get size(): number {
+    return this.#size
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes
+  }
+
+  /** The part of `sizeBytes` outside the heap. */
+  get outsideBytes(): number {
+    return this.#outsideBytes
+  }
+
+  get(topic: string, partition: number): CommittedOffset | undefined {
+    return this.#topics.get(topic)?.get(partition)
+  }
+
+  set(topic: string, partition: number, committed: CommittedOffset): void {
+    let partitions = this.#topics.get(topic)
+    if (partitions === undefined) {
+      partitions = new TopicOffsets(committed.topicId)
+      this.#topics.set(topic, partitions)
+      this.#sizeBytes += topicBytes(topic)
+    }
+    this.#count(partitions, -1)
+    partitions.set(partition, committed)
+    this.#count(partitions, 1)
+  }
+
+  delete(topic: string, partition: number): void {
+    const partitions = this.#topics.get(topic)
+    if (partitions === undefined) return
+    this.#count(partitions, -1)
+    partitions.delete(partition)
+    this.#count(partitions, 1)
+    if (partitions.size > 0) return
+    this.#topics.delete(topic)
+    this.#sizeBytes -= topicBytes(topic) + partitions.sizeBytes
+  }
+
+  *[Symbol.iterator](): Generator<readonly [topic: string, partition: number, value: CommittedOffset]> {
+    for (const [topic, partitions] of this.#topics) {
+      for (const [partition, value] of partitions) yield [topic, partition, value]
+    }
+  }
+
+  get byTopic(): ReadonlyMap<string, Pick<TopicOffsets, 'size' | typeof Symbol.iterator>> {
+    return this.#topics
+  }
+
+  #count({ size, sizeBytes, outsideBytes }: TopicOffsets, sign: 1 | -1): void {
+    this.#size += sign * size
+    this.#sizeBytes += sign * sizeBytes
+    this.#outsideBytes += sign * outsideBytes
+  }
+}
+
+/** An empty `TopicOffsets` with its topic's name and id. */
+function topicBytes(topic: string): number {
+  return 174 + stringBytes(topic)
+}
+
+/** The fields that most offsets leave at their defaults. */
+type RareFields = Pick<CommittedOffset, 'expireTimestampMs' | 'topicId'>
+
+const rareBytes = mapEntryBytes + 56
+const rowLength = 4
+/** A shorter array is copied to grow, because `splice` would leave much of it unused. */
+const maxExactLength = 64 * rowLength
+
+/** The offsets of one group in one topic. An object for each would take four times the memory. */
+class TopicOffsets {
+  readonly #topicId: Uuid
+  /** Rows of partition, offset, leader epoch and commit time, sorted by partition. */
+  #rows: number[] = []
+  /** By row. Undefined until an offset has metadata. */
+  #metadata: KeptText[] | undefined
+  #metadataBytes = 0
+  #outsideBytes = 0
+  #rare: Map<number, RareFields> | undefined
+
+  constructor(topicId: Uuid) {
+    this.#topicId = topicId
+  }
+
+  get size(): number {
+    return this.#rows.length / rowLength
+  }
+
+  get sizeBytes(): number {
+    const metadataBytes = this.#metadata === undefined ? 0 : 48 + 8 * this.#metadata.length + this.#metadataBytes
+    const rare = this.#rare
+    return 8 * this.#rows.length + metadataBytes + (rare === undefined ? 0 : emptyMapBytes + rare.size * rareBytes)
+  }
+
+  get outsideBytes(): number {
+    return this.#outsideBytes
+  }
+
+  get(partition: number): CommittedOffset | undefined {
+    const at = this.#positionOf(partition)
+    return this.#rows[at] === partition ? this.#valueAt(at) : undefined
+  }
+
+  set(partition: number, committed: CommittedOffset): void {
+    const { offset, leaderEpoch, commitTimestampMs, metadata, expireTimestampMs, topicId } = committed
+    const rows = this.#rows
+    const at = this.#positionOf(partition)
+    if (rows[at] === partition) {
+      rows[at + 1] = offset
+      rows[at + 2] = leaderEpoch
+      rows[at + 3] = commitTimestampMs
+    } else if (rows.length < maxExactLength) {
+      this.#rows = rows.toSpliced(at, 0, partition, offset, leaderEpoch, commitTimestampMs)
+      this.#metadata = this.#metadata?.toSpliced(at / rowLength, 0, '')
+    } else {
+      rows.splice(at, 0, partition, offset, leaderEpoch, commitTimestampMs)
+      this.#metadata?.splice(at / rowLength, 0, '')
+    }
+    this.#setMetadata(at / rowLength, metadata)
+    this.#rare?.delete(partition)
+    if (expireTimestampMs === -1 && topicId === this.#topicId) return
+    this.#rare ??= new Map()
+    this.#rare.set(partition, { expireTimestampMs, topicId: topicId === this.#topicId ? this.#topicId : topicId })
+  }
+
+  delete(partition: number): void {
+    const at = this.#positionOf(partition)
+    if (this.#rows[at] !== partition) return
+    this.#setMetadata(at / rowLength, '')
+    this.#metadata?.splice(at / rowLength, 1)
+    this.#rows.splice(at, rowLength)
+    this.#rare?.delete(partition)
+  }
+
+  /** In order of the partitions. The offsets may change between two steps. */
+  *[Symbol.iterator](): Generator<readonly [partition: number, value: CommittedOffset]> {
+    for (let at = 0; at < this.#rows.length; ) {
+      const partition = this.#rows[at]!
+      yield [partition, this.#valueAt(at)]
+      at = this.#rows[at] === partition ? at + rowLength : this.#positionOf(partition + 1)
+    }
+  }
+
+  #valueAt(at: number): CommittedOffset {
+    const rows = this.#rows
+    const rare = this.#rare?.get(rows[at]!)
+    return {
+      offset: rows[at + 1]!,
+      leaderEpoch: rows[at + 2]!,
+      metadata: textOf(this.#metadata?.[at / rowLength] ?? ''),
+      commitTimestampMs: rows[at + 3]!,
+      expireTimestampMs: rare?.expireTimestampMs ?? -1,
+      topicId: rare?.topicId ?? this.#topicId,
+    }
+  }
+
+  #setMetadata(index: number, metadata: string): void {
+    if (metadata === '' && this.#metadata === undefined) return
+    this.#metadata ??= new Array<KeptText>(this.size).fill('')
+    const [old, kept] = [this.#metadata[index]!, keepText(metadata)]
+    this.#metadata[index] = kept
+    this.#metadataBytes += textBytes(kept) - textBytes(old)
+    this.#outsideBytes += outsideTextBytes(kept) - outsideTextBytes(old)
+  }
+
+  /** The position of the first row whose partition is at least `partition`. */
+  #positionOf(partition: number): number {
+    const rows = this.#rows
+    if (rows[rowLength * partition] === partition) return rowLength * partition
+    let low = 0
+    let high = this.size
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (rows[rowLength * middle]! < partition) low = middle + 1
+      else high = middle
+    }
+    return rowLength * low
+  }
+}

@@ -1,0 +1,497 @@
+import { shareVersion } from '../../../control-plane/metadata/index.ts'
+import {
+  type Deferred,
+  deferred,
+  type LeaderEpoch,
+  type Offset,
+  type RepeatedLines,
+} from '../../../foundation/base/index.ts'
+import { nextTurn, pause, type Timer } from '../../../foundation/platform/index.ts'
+import { acknowledgeTypes, type ErrorName, jobOutcomes } from '../../../foundation/protocol/index.ts'
+import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../../../storage/log/index.ts'
+import type { LedReplica } from '../../replication/index.ts'
+import type { DeadLetters } from './dead-letters.ts'
+import { Delays } from './delays.ts'
+import type { ShareOptions } from './options.ts'
+import type { SharePartitionCounts, SharePartitionKey, ShareStateResult } from './ports.ts'
+import type { ShareProbe } from './probe.ts'
+import { batchesOf, type Delivery, type ResponseBudget, selectRecords } from './record-selection.ts'
+import type { Acknowledgement, DeliveryRules, SharePartition } from './share-partition.ts'
+import { refused } from './state-calls.ts'
+import type { StateClient } from './state-client.ts'
+import { WatchCalls } from './watch-calls.ts'
+
+/** The parts that all share partitions of a broker use. */
+export interface LeaderParts extends ShareOptions {
+  readonly states: Pick<StateClient, 'call'>
+  readonly deadLetters: Pick<DeadLetters, 'write'>
+  readonly probe: ShareProbe
+  readonly warnings: RepeatedLines
+  readonly onClosed: (leader: PartitionLeader) => void
+}
+
+/** A fetch that collects records from its partitions. */
+export interface Taker {
+  readonly memberId: string
+  readonly budget: ResponseBudget
+  /** The reads that the response refers to. They are released with it. */
+  readonly reads: ReadResult[]
+  /** True once the session has ended. Its records would have no holder to release them. */
+  isGone(): boolean
+  /** Called when a partition may have records to acquire, or has closed. */
+  wake(): void
+}
+
+/** The log reads such a size on the event loop if it is recent. */
+const maxReadBytes = 1024 * 1024
+const minReadBytes = 4096
+/** Bounds the time of one fetch in one turn, also in a log of aborted records. */
+const maxReadsPerTake = 16
+const writeRetryMs = 200
+const maxDeadLetterRetryMs = 5000
+/**
+ * A job that is done is answered before its write, which waits this long for others. A worker with one slot would
+ * otherwise wait for a sync after each job. The price is that a failover can repeat up to `maxUnstoredJobs` of them.
+ */
+const lingerMs = 20
+const maxUnstoredJobs = 32
+
+const notLeader = refused('NOT_LEADER_OR_FOLLOWER')
+const stored = { ok: true } as const
+
+/**
+ * Runs one `SharePartition` during one leader epoch of its topic partition: it reads the log, expires locks, stores
+ * changes and writes dead letters. One write is in flight at a time, and the next carries all that changed meanwhile.
+ */
+export class PartitionLeader {
+  readonly key: SharePartitionKey
+  readonly stateEpoch: number
+  readonly leaderEpoch: LeaderEpoch
+  /** The fetches in progress, oldest first. */
+  readonly takers = new Set<Taker>()
+  readonly calls: WatchCalls
+  readonly #parts: LeaderParts
+  readonly #replica: LedReplica
+  readonly #state: SharePartition
+  /** The acknowledgements that wait, by write id. */
+  readonly #writeWaiters = new Map<number, Deferred<ShareStateResult>>()
+  readonly #delays: Delays
+  /** Set while a write waits for more jobs that are done. */
+  #lingerTimer: Timer | undefined
+  #lockTimer: { readonly dueMs: number; readonly timer: Timer } | undefined
+  /** From the last read. It sizes the next one. */
+  #bytesPerRecord = 256
+  /** The log had no batch between these offsets. */
+  #emptyRead = { fromOffset: -1, endOffset: -1 }
+  /** The last download from tiered storage. The next read at its offset uses it. */
+  #download: { readonly offset: Offset; readonly error: ErrorName | undefined } | undefined
+  #isDownloading = false
+  #isReading = false
+  #isWriting = false
+  #isDeadLettering = false
+  #isWakeDue = false
+  #isClosed = false
+
+  constructor(
+    parts: LeaderParts,
+    key: SharePartitionKey,
+    replica: LedReplica,
+    stateEpoch: number,
+    state: SharePartition,
+  ) {
+    this.key = key
+    this.stateEpoch = stateEpoch
+    this.leaderEpoch = replica.leaderEpoch
+    this.#parts = parts
+    this.calls = new WatchCalls(parts.platform.timers, () => this.onChanged())
+    this.#replica = replica
+    this.#state = state
+    this.#delays = new Delays(parts.ruleTime, parts.platform, () => this.#endDelays())
+    this.#delays.wakeAt(state.nextDue)
+    parts.probe.countJobs(key.groupId, replica.topic, state.jobTotals, state.jobTotals)
+    replica.watch('committed', this)
+    replica.watch('stable', this)
+    void this.#writeDeadLetters()
+  }
+
+  get isOpen(): boolean {
+    return !this.#isClosed && this.#parts.replicas.leads(this.#replica, this.leaderEpoch)
+  }
+
+  /** True if a fetch may acquire something now. */
+  get hasRecords(): boolean {
+    return this.#nextRead(0) !== undefined
+  }
+
+  /** Only for reading. */
+  get state(): SharePartition {
+    return this.#state
+  }
+
+  get counts(): SharePartitionCounts {
+    const { topic, highWatermark } = this.#replica
+    const { startOffset, finishedCount, acquiredCount, totals, jobTotals } = this.#state
+    const lag = Math.max(0, highWatermark - startOffset - finishedCount)
+    const longestLockMs = Math.floor(this.#state.longestLockMs(this.#nowMs))
+    return { ...this.key, topic, startOffset, lag, acquired: acquiredCount, longestLockMs, ...totals, ...jobTotals }
+  }
+
+  /** More of the log is readable, the replica's role has changed, or records were freed. */
+  onChanged(): void {
+    if (this.#isWakeDue) return
+    this.#isWakeDue = true
+    this.#parts.platform.timers.defer(() => {
+      this.#isWakeDue = false
+      if (!this.isOpen) return this.close()
+      if (this.hasRecords) for (const taker of this.takers) taker.wake()
+      else if (!this.#isReading) this.calls.reset()
+      this.#parts.onChange()
+    })
+  }
+
+  /** Acquires records within the taker's budget, and adds them to `delivery`. Resolves with an error of the log, if any. */
+  async take(taker: Taker, delivery: Delivery): Promise<ErrorName | undefined> {
+    // Two reads at a time would get the same records.
+    if (this.#isReading) return undefined
+    this.skipDeleted()
+    const firstOffset = this.#state.takeTurn()
+    const error = await this.#takeFrom(firstOffset, taker, delivery)
+    if (firstOffset === 0 || error !== undefined || delivery.acquired.length > 0) return error
+    return await this.#takeFrom(0, taker, delivery)
+  }
+
+  async #takeFrom(firstOffset: Offset, taker: Taker, delivery: Delivery): Promise<ErrorName | undefined> {
+    const { budget } = taker
+    let fromOffset = firstOffset
+    for (let reads = 0; reads < maxReadsPerTake && budget.records > 0; reads++) {
+      const next = this.#nextRead(fromOffset)
+      if (next === undefined) break
+      const wantedBytes = Math.min(budget.records, this.#settings.sharePartitionMaxRecordLocks) * this.#bytesPerRecord
+      const maxBytes = Math.min(Math.max(minReadBytes, Math.ceil(1.25 * wantedBytes)), maxReadBytes, budget.bytes)
+      const download = this.#download
+      const reading = this.#read(next, maxBytes)
+      // This read may have started another download, which has failed at once.
+      if (this.#download === download) this.#download = undefined
+      this.#isReading = reading instanceof Promise
+      const read = reading instanceof Promise ? await reading : reading
+      this.#isReading = false
+      this.onChanged()
+      if (typeof read === 'string') return read
+      if (read === undefined) break
+      const acquiredCount = delivery.acquired.length
+      const isWanted = this.isOpen && !taker.isGone()
+      if (isWanted) fromOffset = this.#acquire(taker, read, next, delivery)
+      if (delivery.acquired.length > acquiredCount) taker.reads.push(read)
+      else read.release()
+      if (!isWanted) break
+    }
+    return undefined
+  }
+
+  #acquire({ memberId, budget }: Taker, read: ReadResult, next: NextRead, delivery: Delivery): Offset {
+    const settings = this.#settings
+    const rules = {
+      maxLocks: settings.sharePartitionMaxRecordLocks,
+      deliveryCountLimit: settings.shareDeliveryCountLimit,
+    }
+    const { chunks, acquired, nextOffset } = selectRecords(this.#state, read, next.fromOffset, budget, rules)
+    const [first] = batchesOf(read.chunks)
+    if (first === undefined) this.#emptyRead = next
+    else if (!first.isControl) this.#bytesPerRecord = first.sizeBytes / (first.lastOffsetDelta + 1)
+    const nowMs = this.#nowMs
+    const deadlineMs = nowMs + settings.shareRecordLockDurationMs
+    this.#state.acquire(acquired, memberId, nowMs, deadlineMs)
+    for (const chunk of chunks) delivery.chunks.push(chunk)
+    for (const records of acquired) delivery.acquired.push(records)
+    if (acquired.length > 0) this.#expireAt(deadlineMs)
+    if (this.#lingerTimer === undefined) void this.#write()
+    return nextOffset
+  }
+
+  /** The bytes from the next record to acquire up to the end of the log, counted up to `maxBytes`. */
+  async readableBytes(maxBytes: number): Promise<number> {
+    this.skipDeleted()
+    const next = this.#nextRead(0)
+    const read = next && (await this.#read(next, Math.min(maxBytes, maxReadBytes)))
+    if (next === undefined || read === undefined) return 0
+    if (typeof read === 'string') return maxBytes
+    let endOffset = next.endOffset
+    for (const batch of batchesOf(read.chunks)) endOffset = batch.lastOffset + 1
+    read.release()
+    return endOffset < next.endOffset ? maxBytes : read.sizeBytes
+  }
+
+  /** Finishes the records that retention or DeleteRecords has removed. */
+  skipDeleted(): void {
+    const { logStartOffset } = this.#replica.log
+    if (logStartOffset <= this.#state.startOffset || !this.isOpen) return
+    this.#state.skip({ firstOffset: this.#state.startOffset, lastOffset: logStartOffset - 1 }, 'deleted')
+    void this.#write()
+  }
+
+  /** Undefined if nothing at or above `minOffset` can be acquired now. */
+  #nextRead(minOffset: Offset): NextRead | undefined {
+    if (this.#isReading || this.#isDownloading) return undefined
+    const { sharePartitionMaxRecordLocks, shareIsolationLevel } = this.#settings
+    const isCommittedOnly = shareIsolationLevel === 'read_committed'
+    const endOffset = this.#replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
+    const fromOffset = this.#state.nextOffset(minOffset, sharePartitionMaxRecordLocks)
+    if (fromOffset === undefined || fromOffset < minOffset || fromOffset >= endOffset) return undefined
+    if (fromOffset === this.#emptyRead.fromOffset && endOffset === this.#emptyRead.endOffset) return undefined
+    return { fromOffset, endOffset, isCommittedOnly }
+  }
+
+  /** Undefined if the records were deleted meanwhile, or have to be downloaded first. */
+  #read({ fromOffset, endOffset, isCommittedOnly }: NextRead, maxBytes: number): Read | Promise<Read> {
+    const download = this.#download?.offset === fromOffset ? this.#download : undefined
+    if (download?.error !== undefined) return download.error
+    const background = { use: 'backlog' } as const
+    const options = {
+      fetchOffset: fromOffset,
+      endOffset,
+      maxBytes,
+      minOneBatch: true,
+      withAborted: isCommittedOnly,
+      background,
+    }
+    const inRange = (read: ReadResult | OffsetOutOfRange) => {
+      if (!('outOfRange' in read)) return read
+      if (fromOffset >= read.logStartOffset && fromOffset < read.logEndOffset) void this.#downloadRecords(options)
+      return undefined
+    }
+    try {
+      const read = this.#replica.log.read({ ...options, isLocalOnly: download === undefined })
+      return read instanceof Promise ? read.then(inRange, (error: unknown) => this.#errorOf(error)) : inRange(read)
+    } catch (error) {
+      return this.#errorOf(error)
+    }
+  }
+
+  /** Brings records into the cache of tiered storage. No fetch waits for that, because it has other partitions too. */
+  async #downloadRecords(options: ReadOptions): Promise<void> {
+    if (this.#isDownloading) return
+    this.#isDownloading = true
+    let error: ErrorName | undefined
+    try {
+      const read = await this.#replica.log.read(options)
+      if ('release' in read) read.release()
+    } catch (cause) {
+      error = this.#errorOf(cause)
+    }
+    this.#isDownloading = false
+    this.#download = { offset: options.fetchOffset, error }
+    this.onChanged()
+  }
+
+  #errorOf(error: unknown): ErrorName {
+    return readErrors[this.#replica.refusalOf(error).reason] ?? 'UNKNOWN_SERVER_ERROR'
+  }
+
+  /** Resolves when the acknowledgements are stored, but see `lingerMs`. After an error they may still take effect. */
+  acknowledge(
+    memberId: string,
+    acknowledgements: readonly Acknowledgement[],
+  ): ShareStateResult | Promise<ShareStateResult> {
+    const { shareRecordLockDurationMs, shareRenewAcknowledgeEnable } = this.#settings
+    const isRenewal = (type: number) => type === acknowledgeTypes.renew
+    const renews = acknowledgements.some((each) => each.acknowledgeTypes.some(isRenewal))
+    if (renews && !shareRenewAcknowledgeEnable) {
+      return refused('INVALID_RECORD_STATE', 'Locks cannot be renewed: share.renew.acknowledge.enable is false')
+    }
+    const last = acknowledgements.findLast(({ job }) => job?.outcome === jobOutcomes.cancel.id)
+    if (last !== undefined && last.lastOffset >= this.#replica.highWatermark) {
+      return refused('INVALID_REQUEST', `Offset ${last.lastOffset} is beyond the end of the queue`)
+    }
+    const deadlineMs = this.#nowMs + shareRecordLockDurationMs
+    const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs, this.#delays.now)
+    if (refusal !== undefined) return refused(refusal.error, refusal.message)
+    this.#parts.probe.countAcknowledged(acknowledgements)
+    if (renews) this.#expireAt(deadlineMs)
+    const outcomes = acknowledgements.filter((each) => !each.acknowledgeTypes.every(isRenewal))
+    if (outcomes.length === 0) return stored
+    if (outcomes.some(({ job }) => job && job.delayMs > 0)) this.#delays.wakeAt(this.#state.nextDue)
+    const areDone = outcomes.every(({ job }) => job?.outcome === jobOutcomes.done.id)
+    if (!areDone || this.#state.unstoredCount > maxUnstoredJobs) return this.#whenStored()
+    this.#lingerTimer ??= this.#parts.platform.timers.set(lingerMs, () => {
+      this.#lingerTimer = undefined
+      void this.#write()
+    })
+    return stored
+  }
+
+  #endDelays(): void {
+    this.#state.endDelays(this.#delays.now)
+    this.#delays.wakeAt(this.#state.nextDue)
+    this.onChanged()
+  }
+
+  /** Releases the records of a member whose session has ended. Resolves when that is stored, or has failed. */
+  async release(memberId: string): Promise<void> {
+    this.#state.release(memberId, this.#rules)
+    await this.#whenStored()
+  }
+
+  /** Drops the locks and all changes that are not stored. */
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#replica.unwatch('committed', this)
+    this.#replica.unwatch('stable', this)
+    this.#lockTimer?.timer.cancel()
+    this.#lingerTimer?.cancel()
+    this.#delays.cancel()
+    this.calls.reset()
+    for (const waiter of this.#writeWaiters.values()) waiter.resolve(notLeader)
+    this.#writeWaiters.clear()
+    for (const taker of this.takers) taker.wake()
+    this.#parts.onClosed(this)
+  }
+
+  /** One timer serves all locks. It is not moved when a lock ends early. */
+  #expireAt(dueMs: number): void {
+    if (dueMs >= (this.#lockTimer?.dueMs ?? Number.POSITIVE_INFINITY)) return
+    this.#lockTimer?.timer.cancel()
+    const timer = this.#parts.ruleTime.timers.set(Math.max(0, dueMs - this.#nowMs), () => {
+      this.#lockTimer = undefined
+      this.#parts.probe.expiredLocks.value += this.#state.expire(Math.max(dueMs, this.#nowMs), this.#rules)
+      void this.#write()
+      this.#expireAt(this.#state.nextDeadlineMs)
+    })
+    this.#lockTimer = { dueMs, timer }
+  }
+
+  #whenStored(): ShareStateResult | Promise<ShareStateResult> {
+    const writeId = this.#state.neededWriteId
+    if (writeId === undefined) return stored
+    const waiter = this.#writeWaiters.get(writeId) ?? deferred<ShareStateResult>()
+    this.#writeWaiters.set(writeId, waiter)
+    void this.#write()
+    return waiter.promise
+  }
+
+  /** Stores changes until none is left. */
+  async #write(): Promise<void> {
+    if (this.#isWriting || this.#state.neededWriteId === undefined) return
+    this.#isWriting = true
+    const { platform, states, logger } = this.#parts
+    const { key, stateEpoch, leaderEpoch } = this
+    let hasWarned = false
+    do {
+      // The other acknowledgements of this turn join the write.
+      await nextTurn(platform.timers)
+      if (!this.isOpen) return this.close()
+      this.#lingerTimer?.cancel()
+      this.#lingerTimer = undefined
+      const { writeId, ...changes } = this.#state.beginWrite()
+      const result = await states.call('write', key, { ...changes, stateEpoch, leaderEpoch })
+      if (!result.ok && finalWriteErrors.has(result.error)) return this.close()
+      if (result.ok) this.#onStored(writeId)
+      for (const [id, waiter] of this.#writeWaiters) {
+        if (id > writeId) continue
+        this.#writeWaiters.delete(id)
+        waiter.resolve(result)
+      }
+      if (result.ok) {
+        this.onChanged()
+        void this.#writeDeadLetters()
+        continue
+      }
+      if (!hasWarned && this.isOpen)
+        logger.warn({ ...this.#logFields, error: result.error }, 'share state cannot be stored')
+      hasWarned = true
+      await pause(platform.timers, writeRetryMs)
+    } while (
+      this.#state.neededWriteId !== undefined &&
+      (this.#lingerTimer === undefined || this.#writeWaiters.size > 0)
+    )
+    this.#isWriting = false
+  }
+
+  #onStored(writeId: number): void {
+    const { probe, logger } = this.#parts
+    const { jobTotals, totals } = this.#state
+    const [before, unkeptBefore] = [{ ...jobTotals }, totals.archived - totals.deadLettered]
+    this.#state.onStored(writeId)
+    probe.countJobs(this.key.groupId, this.#replica.topic, before, jobTotals)
+    if (jobTotals.skipped > before.skipped) {
+      const fields = { ...this.#logFields, count: jobTotals.skipped - before.skipped }
+      logger.warn(fields, 'jobs were deleted from the topic before the share group finished them')
+    }
+    if (
+      totals.archived - totals.deadLettered > unkeptBefore &&
+      this.#parts.warnings.admits(`failed ${this.key.groupId}`)
+    ) {
+      logger.warn(this.#logFields, 'jobs have failed, and the share group has no dead-letter topic')
+    }
+  }
+
+  /** Writes dead letters until none is left. It never gives up, because the records would be lost. */
+  async #writeDeadLetters(): Promise<void> {
+    if (this.#isDeadLettering) return
+    this.#isDeadLettering = true
+    const { platform, deadLetters, probe } = this.#parts
+    for (let retryMs = writeRetryMs; this.isOpen; ) {
+      const { deadLetterCopyRecord: copies, shareDeliveryCountLimit } = this.#settings
+      const ranges = this.#state.deadLetters(shareDeliveryCountLimit)
+      if (ranges.length === 0) break
+      const topic = this.#deadLetterTopic
+      const source = { ...this.key, replica: this.#replica, copies }
+      const done = topic === undefined ? ranges : await deadLetters.write(topic, source, ranges)
+      for (const offsets of done) {
+        this.#state.archive(offsets, topic !== undefined)
+        if (topic !== undefined) probe.deadLetters.value += offsets.lastOffset - offsets.firstOffset + 1
+      }
+      void this.#write()
+      if (done.length === 0) await pause(platform.timers, retryMs)
+      retryMs = done.length === 0 ? Math.min(2 * retryMs, maxDeadLetterRetryMs) : writeRetryMs
+    }
+    this.#isDeadLettering = false
+  }
+
+  get #settings() {
+    return this.#parts.groupSettings(this.key.groupId)
+  }
+
+  get #deadLetterTopic(): string | undefined {
+    const level = this.#parts.brokers.image().features.get(shareVersion.feature) ?? 0
+    return level >= shareVersion.deadLetters ? this.#settings.deadLetterTopic : undefined
+  }
+
+  get #rules(): DeliveryRules {
+    return {
+      deliveryCountLimit: this.#settings.shareDeliveryCountLimit,
+      hasDeadLetters: this.#deadLetterTopic !== undefined,
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#parts.ruleTime.clock.monotonic()
+  }
+
+  get #logFields() {
+    return { groupId: this.key.groupId, topic: this.#replica.topic, partition: this.key.partition }
+  }
+}
+
+interface NextRead {
+  readonly fromOffset: Offset
+  /** Exclusive. */
+  readonly endOffset: Offset
+  readonly isCommittedOnly: boolean
+}
+
+type Read = ReadResult | ErrorName | undefined
+
+const readErrors: Readonly<Partial<Record<string, ErrorName>>> = {
+  'corrupt-message': 'CORRUPT_MESSAGE',
+  'not-leader-or-follower': 'NOT_LEADER_OR_FOLLOWER',
+  'storage-error': 'KAFKA_STORAGE_ERROR',
+}
+
+/** Another leader has taken over, or the state was replaced or deleted. */
+const finalWriteErrors: ReadonlySet<ErrorName> = new Set([
+  'FENCED_LEADER_EPOCH',
+  'FENCED_STATE_EPOCH',
+  'INVALID_REQUEST',
+  'UNKNOWN_TOPIC_OR_PARTITION',
+])

@@ -1,0 +1,53 @@
+import type { Uuid } from '../../../foundation/base/index.ts'
+import type { ResponseLoan } from '../../../foundation/network/index.ts'
+import type { ErrorName, ShareAcknowledgeRequest } from '../../../foundation/protocol/index.ts'
+import type { ShareStateResult } from './ports.ts'
+import type { Delivery } from './record-selection.ts'
+
+/** The part that ShareFetch and ShareAcknowledge have in common. */
+export interface AcknowledgeRequest
+  extends Pick<ShareAcknowledgeRequest, 'shareSessionEpoch' | 'isRenewAck' | 'topics'> {
+  readonly groupId: string
+  readonly memberId: string
+  /** Aborted when the client's connection closes. */
+  readonly signal: AbortSignal
+  /** The error for a topic that the client may not read. */
+  readonly refusalOf: (topic: string) => ErrorName | undefined
+}
+
+export interface FetchRequest extends AcknowledgeRequest {
+  readonly forgotten: readonly { readonly topicId: Uuid; readonly partitions: readonly number[] }[]
+  readonly maxWaitMs: number
+  /** Asked before records are acquired. True ends the fetch without any: the client has lost its right to them. */
+  readonly isRevoked?: () => boolean
+  readonly minBytes: number
+  readonly maxBytes: number
+  readonly maxRecords: number
+  /** Waits for records without acquiring them. */
+  readonly watches?: boolean
+  readonly batchSize: number
+  /** `maxRecords` is not rounded up to whole batches. */
+  readonly isRecordLimit: boolean
+  readonly lend: (maxBytes: number) => ResponseLoan
+  /** Called before a fetch that has waited reads. Undefined: it may read now. */
+  readonly waitForMemory: () => Promise<void> | undefined
+  /** Counts bytes against the client's quota, if it has one. False: they must not be sent. */
+  readonly admit: ((sizeBytes: number) => boolean) | undefined
+}
+
+export interface PartitionAnswer {
+  readonly topicId: Uuid
+  readonly partition: number
+  /** Absent if the request acknowledged nothing here. */
+  acknowledged?: ShareStateResult
+  /** The records, or the error of the fetch. Absent if there is nothing new. */
+  fetched?: Delivery | ErrorName
+}
+
+export type ShareAnswer = ShareStateResult<{
+  readonly partitions: readonly PartitionAnswer[]
+  /** Another fetch is likely to get records. */
+  readonly hasRecords?: boolean
+  /** Call it once the records are written to the connection. */
+  release(): void
+}>

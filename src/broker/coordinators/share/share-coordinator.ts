@@ -1,0 +1,116 @@
+import { wasDeleted } from '../../../control-plane/metadata/index.ts'
+import type { LeaderEpoch, Uuid } from '../../../foundation/base/index.ts'
+import { shareStateTopic } from '../../../foundation/config/index.ts'
+import { Pacer } from '../../../foundation/platform/index.ts'
+import type { ErrorName } from '../../../foundation/protocol/index.ts'
+import { alwaysMayBeStale, answer, CoordinatorRuntime, partitionFor, type RuntimeFailure } from '../runtime/index.ts'
+import type { ShareOptions } from './options.ts'
+import type { PartitionStart, ShardStarts, SharePartitionKey } from './ports.ts'
+import { coordinatorKeyOf, type ShareRecord, shareRecordCodec } from './records.ts'
+import { refused, type StateCall, type StateInput, type StateResult } from './state-calls.ts'
+import { ShareStateMachine } from './state-machine.ts'
+
+const errorsOfFailures: Readonly<Record<RuntimeFailure, ErrorName>> = {
+  'not-coordinator': 'NOT_COORDINATOR',
+  'coordinator-load-in-progress': 'COORDINATOR_LOAD_IN_PROGRESS',
+  'coordinator-not-available': 'COORDINATOR_NOT_AVAILABLE',
+  'record-too-large': 'MESSAGE_TOO_LARGE',
+}
+
+/** Keeps the state of share partitions, for the partitions of `__share_group_state` that this broker leads. */
+export class ShareCoordinator {
+  readonly #options: ShareOptions
+  readonly #runtime: CoordinatorRuntime<ShareStateMachine, ShareRecord, never>
+
+  constructor(options: ShareOptions) {
+    const { store, platform, ruleTime, logger, writeTimeoutMs } = options
+    this.#options = options
+    this.#runtime = new CoordinatorRuntime({
+      topic: shareStateTopic,
+      store,
+      clock: platform.clock,
+      timers: platform.timers,
+      offload: platform.offload,
+      ruleTime,
+      logger,
+      codec: shareRecordCodec,
+      heap: options.heap && { budget: options.heap, kind: 'share-state' },
+      createMachine: () => new ShareStateMachine(),
+      writeTimeoutMs,
+      onLoaded: (partition) => void this.#removeDeletedTopics(partition),
+      onChange: options.onChange,
+    })
+  }
+
+  /** Resolves when all that the result shows is committed. */
+  async call<Call extends StateCall>(
+    call: Call,
+    key: SharePartitionKey,
+    input: StateInput<Call>,
+  ): Promise<StateResult<Call>> {
+    const { topics } = this.#options.brokers.image()
+    const partitionCount = topics.byName(shareStateTopic)?.partitions.length
+    if (partitionCount === undefined) return refused('NOT_COORDINATOR')
+    if (key.partition < 0) return refused('INVALID_REQUEST', 'The partition is negative')
+    if (topics.byId(key.topicId)?.partitions[key.partition] === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
+    const name = coordinatorKeyOf(key)
+    const ran = await this.#runtime.run<StateResult<Call>>(
+      partitionFor(name, partitionCount),
+      name,
+      (machine, now, ticket) => {
+        const { result, records } = machine.decide(call, key, input, now)
+        return { records, answers: [answer(ticket, result)] }
+      },
+      // Summaries are shown. A leader that keeps its state because of an old one is fenced at its next write.
+      () => call === 'summary',
+    )
+    return ran.ok ? ran.value : refused(errorsOfFailures[ran.reason])
+  }
+
+  /** Leaves out the partitions that are loading. */
+  async shardStarts(): Promise<ShardStarts[]> {
+    const pacer = new Pacer(this.#options.platform)
+    const reading = [...this.#runtime.partitions].map(async (shard) => {
+      if (pacer.isSpent) await pacer.nextTurn()
+      const read = await this.#runtime.run<PartitionStart[]>(shard, null, (machine, _now, ticket) => ({
+        answers: [answer(ticket, machine.starts())],
+      }))
+      return read.ok ? [{ shard, starts: read.value }] : []
+    })
+    return (await Promise.all(reading)).flat()
+  }
+
+  becomeLeader(partition: number, leaderEpoch: LeaderEpoch): void {
+    this.#runtime.becomeLeader(partition, leaderEpoch)
+  }
+
+  resign(partition: number, leaderEpoch: LeaderEpoch): void {
+    this.#runtime.resign(partition, leaderEpoch)
+  }
+
+  onTopicsDeleted(topicIds: ReadonlySet<Uuid>): void {
+    for (const partition of this.#runtime.partitions) void this.#removeDeletedTopics(partition, topicIds)
+  }
+
+  /** Drops all state, because the topic was emptied or the node stops. */
+  forget(): void {
+    this.#runtime.forget()
+  }
+
+  /** After a failure the state stays until the next load or deletion. So does that of a topic that is only missing. */
+  async #removeDeletedTopics(partition: number, seenIds?: ReadonlySet<Uuid>): Promise<void> {
+    const isKept = (topicId: Uuid) => !seenIds?.has(topicId) && !wasDeleted(this.#options.brokers.image(), topicId)
+    for (;;) {
+      const removed = await this.#runtime.run<number>(
+        partition,
+        null,
+        (machine, _now, ticket) => {
+          const records = machine.tombstones(isKept)
+          return { records, answers: [answer(ticket, records.length)] }
+        },
+        alwaysMayBeStale,
+      )
+      if (!removed.ok || removed.value === 0) return
+    }
+  }
+}

@@ -1,0 +1,667 @@
+import type { Offset } from '../../../foundation/base/index.ts'
+import { acknowledgeTypes, type JobOutcome, jobOutcomes } from '../../../foundation/protocol/index.ts'
+import { type Allowance, limitRedelivery } from './allowance.ts'
+import { deliveryStates, isFinished, isSameRetry, type Retry, type StateBatch } from './state-batches.ts'
+
+/** Consecutive offsets. Both ends are included. */
+export interface Offsets {
+  readonly firstOffset: Offset
+  readonly lastOffset: Offset
+}
+
+export interface AcquiredRecords extends Offsets {
+  /** Includes this delivery, but none before the last postponement. */
+  readonly deliveryCount: number
+  readonly retry?: Retry | undefined
+}
+
+export interface Acknowledgement extends Offsets {
+  /** One type for all offsets, or one for each. */
+  readonly acknowledgeTypes: readonly number[]
+  /** `outcome` is the id of one of `jobOutcomes`. */
+  readonly job?: { readonly outcome: number; readonly delayMs: number } | null | undefined
+}
+
+/**
+ * The time by the two clocks that end a delay. The wall clock is stored, and a test may move it. The monotonic one goes
+ * on while the wall clock stands still or is set back.
+ */
+export interface DelayClocks {
+  readonly wallMs: number
+  readonly monotonicMs: number
+}
+
+/** Jobs by their end. 'skipped' ones were deleted from the log before they were finished. */
+export type JobTotals = Record<'done' | 'failed' | 'cancelled' | 'skipped', number>
+
+/** Unfinished offsets in the window. */
+export interface UnfinishedRange extends AcquiredRecords {
+  readonly state: 'available' | 'postponed' | 'acquired' | 'archiving'
+  /** Start of the holder's lock, which a renewal does not move; otherwise 0. */
+  readonly acquiredMs: number
+}
+
+/** Records that wait to be written to the dead-letter topic. */
+export interface DeadLetterRange extends AcquiredRecords {
+  readonly isRejected: boolean
+}
+
+/** The group's settings that decide what becomes of a record that was not accepted. */
+export interface DeliveryRules {
+  readonly deliveryCountLimit: number
+  readonly hasDeadLetters: boolean
+}
+
+/** The changes that are not stored yet. */
+export interface StateWrite {
+  readonly writeId: number
+  readonly startOffset: Offset
+  readonly deliveryCompleteCount: number
+  readonly stateBatches: readonly StateBatch[]
+}
+
+interface AcknowledgementRefusal {
+  readonly error: 'INVALID_RECORD_STATE' | 'INVALID_REQUEST'
+  readonly message: string
+}
+
+/**
+ * The cause of a change to 'archiving' or 'finished'. 'skipped' offsets hold no record to deliver. 'deleted' ones did.
+ * 'given-up' is an acceptance after the worker has written the dead letter.
+ */
+type Cause = 'accepted' | 'given-up' | 'cancelled' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped' | 'deleted'
+
+const endOfCause: Readonly<Record<Cause, keyof JobTotals | undefined>> = {
+  accepted: 'done',
+  'given-up': 'failed',
+  cancelled: 'cancelled',
+  rejected: 'failed',
+  exhausted: 'failed',
+  'dead-lettered': 'failed',
+  skipped: undefined,
+  deleted: 'skipped',
+}
+
+interface Range extends Omit<UnfinishedRange, 'state'> {
+  readonly state: UnfinishedRange['state'] | 'finished'
+  /** The member that has acquired it; otherwise empty. */
+  readonly holder: string
+  /** End of the holder's lock, or of the delay by the monotonic clock; otherwise 0. */
+  readonly deadlineMs: number
+  /** The first write that carries its state; 0 once that is stored. */
+  readonly writeId: number
+  readonly cause: Cause | undefined
+  /** The number of records that were first acquired, or loaded, together with these; 0 before that. Not stored. */
+  readonly firstDeliverySize: number
+}
+
+/** Even a huge batch takes no more locks. With a finished range after each, the state still fits a record of 1 MB. */
+const maxLockCount = 20_000
+/** Jobs that wait for a retry take no locks. But their state is larger, so no record enters a window with this many. */
+const maxWithRetries = 10_000
+/** A cancellation takes all records before it into the window. */
+const maxCancelDistance = 2000
+const maxInt32 = 2 ** 31 - 1
+const stoppedClocks: DelayClocks = { wallMs: 0, monotonicMs: 0 }
+const outcomeById = new Map(Object.entries(jobOutcomes).map(([name, { id }]) => [id as number, name as JobOutcome]))
+
+/**
+ * The delivery state of one partition in one share group. Pure: time and settings are arguments.
+ *
+ *     available  -> acquired    a fetch; not stored
+ *     acquired   -> available   a release, an expired lock or a closed session, below the delivery limit
+ *     acquired   -> archiving   the same at the limit, or a rejection, if the group has a dead-letter topic
+ *     acquired   -> finished    an acceptance; or as for 'archiving', without a dead-letter topic
+ *     archiving  -> finished    the dead letter is written
+ *     acquired   -> postponed   a worker's release with a delay; stored as available, with its `Retry`
+ *     postponed  -> available   the delay has ended; not stored
+ *     available, postponed -> finished    the offset holds no record to deliver, or its job is cancelled
+ *
+ * The ranges cover the window from the start offset to the end offset without a gap. A change is never undone: it stays
+ * pending until a write has stored it, and nothing else happens to its range meanwhile.
+ */
+export class SharePartition {
+  /** Records whose end was stored since the load. `archived` includes `deadLettered`. */
+  readonly totals = { accepted: 0, archived: 0, deadLettered: 0 }
+  /** The same records as jobs. */
+  readonly jobTotals: JobTotals = { done: 0, failed: 0, cancelled: 0, skipped: 0 }
+  #ranges: Range[] = []
+  #startOffset: Offset
+  #endOffset: Offset
+  /** The records in the window whose end is not stored. */
+  #lockCount = 0
+  /** Those of them that wait for a retry. */
+  #retryCount = 0
+  /** The end of the retries that were acquired last. */
+  #retryCursor: Offset = 0
+  #isTurnOfRetries = false
+  #nextWriteId = 1
+  #neededWriteId = 0
+  #storedWriteId = 0
+
+  /** The estimated memory, with that of its leader. */
+  get sizeBytes(): number {
+    return 2000 + 150 * this.#ranges.length
+  }
+
+  /** `stored` is sorted, has no overlaps, and begins at or above `startOffset`. */
+  constructor(startOffset: Offset, stored: readonly StateBatch[], clocks = stoppedClocks) {
+    this.#startOffset = startOffset
+    this.#endOffset = startOffset
+    for (const batch of stored) {
+      const { deliveryState, deliveryCount } = batch
+      const retry = batch.retry ?? undefined
+      const state = deliveryState === deliveryStates.archiving ? 'archiving' : 'available'
+      this.#change(batch, (range) =>
+        isFinished(batch)
+          ? rangeOf(range, 'finished', 0)
+          : delayed(rangeOf({ ...range, retry, firstDeliverySize: sizeOf(batch) }, state, deliveryCount), clocks),
+      )
+    }
+    this.#advanceStart()
+  }
+
+  /** Every record below it is finished, and that is stored. */
+  get startOffset(): Offset {
+    return this.#startOffset
+  }
+
+  /** Exclusive. No offset from here on is in the window. */
+  get endOffset(): Offset {
+    return this.#endOffset
+  }
+
+  get lockCount(): number {
+    return this.#lockCount
+  }
+
+  /** The number of records that may still enter the window. */
+  room(maxLocks: number): number {
+    if (this.#retryCount === 0) return maxLocks - this.#lockCount
+    return Math.min(maxLocks + this.#retryCount, Math.max(maxLocks, maxWithRetries)) - this.#lockCount
+  }
+
+  get unfinished(): UnfinishedRange[] {
+    return this.#ranges.filter((range): range is Range & UnfinishedRange => range.state !== 'finished')
+  }
+
+  /** The accepted records whose end is not stored. */
+  get unstoredCount(): number {
+    return this.#count(({ cause }) => cause === 'accepted')
+  }
+
+  get acquiredCount(): number {
+    return this.#count(({ state }) => state === 'acquired')
+  }
+
+  /** The offsets in the window whose end is stored. */
+  get finishedCount(): number {
+    return this.#count(({ state, writeId }) => state === 'finished' && writeId === 0)
+  }
+
+  /** The age of the oldest lock; 0 without locks. */
+  longestLockMs(nowMs: number): number {
+    let earliestMs = nowMs
+    for (const { state, acquiredMs } of this.#ranges)
+      if (state === 'acquired') earliestMs = Math.min(earliestMs, acquiredMs)
+    return nowMs - earliestMs
+  }
+
+  /** The earliest end of a lock; Infinity without locks. */
+  get nextDeadlineMs(): number {
+    let earliestMs = Number.POSITIVE_INFINITY
+    for (const { state, deadlineMs } of this.#ranges)
+      if (state === 'acquired') earliestMs = Math.min(earliestMs, deadlineMs)
+    return earliestMs
+  }
+
+  /** The earliest end of a delay by each clock; Infinity without delays. */
+  get nextDue(): DelayClocks {
+    let [wallMs, monotonicMs] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
+    for (const { state, deadlineMs, retry } of this.#ranges) {
+      if (state !== 'postponed') continue
+      wallMs = Math.min(wallMs, retry!.dueMs)
+      monotonicMs = Math.min(monotonicMs, deadlineMs)
+    }
+    return { wallMs, monotonicMs }
+  }
+
+  /** The write that stores the latest change; undefined if all changes are stored. */
+  get neededWriteId(): number | undefined {
+    return this.#neededWriteId > this.#storedWriteId ? this.#neededWriteId : undefined
+  }
+
+  /** The first offset at or above `fromOffset` that may be acquired; undefined while all locks are taken. */
+  nextOffset(fromOffset: Offset, maxLocks: number): Offset | undefined {
+    for (const range of this.#ranges) {
+      if (isAcquirable(range) && range.lastOffset >= fromOffset) return Math.max(range.firstOffset, fromOffset)
+    }
+    return this.room(maxLocks) > 0 ? this.#endOffset : undefined
+  }
+
+  /**
+   * The offset at which the next fetch begins to look. Due retries and new records take turns, and so do the retries
+   * among themselves. By offset alone, jobs that are postponed again and again would starve all later ones.
+   */
+  takeTurn(): Offset {
+    if (this.#retryCount === 0) return 0
+    const lastDue = this.#ranges.findLast((range) => isAcquirable(range) && range.retry !== undefined)
+    if (lastDue === undefined) return 0
+    this.#isTurnOfRetries = !this.#isTurnOfRetries
+    if (!this.#isTurnOfRetries) return this.#endOffset
+    return lastDue.lastOffset >= this.#retryCursor ? this.#retryCursor : 0
+  }
+
+  /** The offsets of one record batch that a response may take. Changes only `allowance`. */
+  plan(batch: Offsets, allowance: Allowance): AcquiredRecords[] {
+    const planned: AcquiredRecords[] = []
+    if (allowance.records <= 0) return planned
+    for (const range of this.#overlapping(batch)) {
+      if (!isAcquirable(range)) continue
+      const available = clipped(range, batch)
+      limitRedelivery(allowance, available.firstOffset, range)
+      if (!take(available, allowance, planned)) return planned
+    }
+    const firstOffset = Math.max(batch.firstOffset, this.#endOffset)
+    if (firstOffset > batch.lastOffset || allowance.locks <= 0) return planned
+    const room = allowance.isStrict ? allowance.locks : Math.max(allowance.locks, maxLockCount - this.#lockCount)
+    const lastOffset = Math.min(batch.lastOffset, firstOffset + room - 1)
+    take({ firstOffset, lastOffset, deliveryCount: 0 }, allowance, planned)
+    allowance.locks -= lastOffset - firstOffset + 1
+    return planned
+  }
+
+  /** Locks records that `plan` has returned in this turn. */
+  acquire(planned: readonly AcquiredRecords[], holder: string, acquiredMs: number, deadlineMs: number): void {
+    for (const records of planned) {
+      this.#change(records, (range) => ({
+        ...rangeOf(range, 'acquired', records.deliveryCount),
+        firstDeliverySize: range.firstDeliverySize || sizeOf(records),
+        holder,
+        acquiredMs,
+        deadlineMs,
+      }))
+      if (records.retry !== undefined) this.#retryCursor = records.lastOffset + 1
+    }
+  }
+
+  /** Finishes offsets that hold no record to deliver. Acquired ones stay with their holder. */
+  skip(offsets: Offsets, cause: 'skipped' | 'deleted' = 'skipped'): void {
+    this.#change(offsets, (range) =>
+      isWaiting(range) && range.writeId === 0 ? this.#pending(range, 'finished', cause) : range,
+    )
+  }
+
+  /** Makes the records available whose delay has ended. */
+  endDelays({ wallMs, monotonicMs }: DelayClocks): void {
+    this.#changeAll((range) => {
+      const isDue = range.state === 'postponed' && (range.retry!.dueMs <= wallMs || range.deadlineMs <= monotonicMs)
+      return isDue ? { ...range, state: 'available', deadlineMs: 0 } : range
+    })
+  }
+
+  /** Applies all acknowledgements, or none. They are in ascending order. A renewed lock ends at `deadlineMs`. */
+  acknowledge(
+    member: string,
+    acknowledgements: readonly Acknowledgement[],
+    rules: DeliveryRules,
+    deadlineMs: number,
+    clocks = stoppedClocks,
+  ): AcknowledgementRefusal | undefined {
+    const runs = acknowledgements
+      .flatMap(runsOf)
+      .filter(
+        ({ lastOffset, outcome }) => lastOffset >= this.#startOffset || outcome === 'cancel' || outcome === 'resume',
+      )
+    for (const run of runs) {
+      const refusal = this.#refusalOf(member, run)
+      if (refusal !== undefined) return refusal
+    }
+    for (const run of runs) {
+      this.#change(run, (range) => {
+        if (run.outcome !== undefined) return this.#decided(range, run.outcome, run.delayMs, rules, clocks)
+        return range.state === 'acquired' ? this.#acknowledged(range, run.type, rules, deadlineMs) : range
+      })
+    }
+    return undefined
+  }
+
+  #refusalOf(member: string, run: Run): AcknowledgementRefusal | undefined {
+    if (run.outcome === 'cancel' || run.outcome === 'resume') {
+      const endOffset =
+        this.#endOffset + (run.outcome === 'cancel' && this.#lockCount < maxWithRetries ? maxCancelDistance : 0)
+      if (run.lastOffset >= endOffset) {
+        return { error: 'INVALID_REQUEST', message: `Offset ${run.lastOffset} is too far back in the queue` }
+      }
+      if (run.firstOffset >= this.#startOffset && this.#overlapping(run).every(isWaiting)) return undefined
+      return { error: 'INVALID_RECORD_STATE', message: `The job at offset ${run.firstOffset} is running or has ended` }
+    }
+    if (run.lastOffset >= this.#endOffset) {
+      // Kafka's choice of codes.
+      const error = this.#ranges.length === 0 ? 'INVALID_RECORD_STATE' : 'INVALID_REQUEST'
+      return { error, message: `Offset ${Math.max(run.firstOffset, this.#endOffset)} has not been acquired` }
+    }
+    for (const range of this.#overlapping(run)) {
+      if (range.state === 'acquired' && range.holder === member) continue
+      // A client may report a marker between its records as a gap, although it was not given that offset.
+      if (range.state === 'finished' && run.type === acknowledgeTypes.gap) continue
+      const message = `Offset ${Math.max(run.firstOffset, range.firstOffset)} is not acquired by this member`
+      return { error: 'INVALID_RECORD_STATE', message }
+    }
+    return undefined
+  }
+
+  #acknowledged(range: Range, type: number, rules: DeliveryRules, deadlineMs: number): Range {
+    switch (type) {
+      case acknowledgeTypes.accept:
+        return this.#pending(range, 'finished', 'accepted')
+      case acknowledgeTypes.release:
+        return this.#released(range, rules)
+      case acknowledgeTypes.reject:
+        return this.#pending(range, rules.hasDeadLetters ? 'archiving' : 'finished', 'rejected')
+      case acknowledgeTypes.renew:
+        return { ...range, deadlineMs }
+      default:
+        return this.#pending(range, 'finished', 'skipped')
+    }
+  }
+
+  #decided(range: Range, outcome: JobOutcome, delayMs: number, rules: DeliveryRules, clocks: DelayClocks): Range {
+    const { deliveryCount } = range
+    const { sequence = 0, deliveries = 0, attempts = 0 } = range.retry ?? {}
+    const postponed = (keptCount: number, addedDeliveries: number, addedAttempts: number) => {
+      const retry = {
+        sequence: Math.min(sequence + 1, maxInt32),
+        deliveries: Math.min(deliveries + addedDeliveries, maxInt32),
+        attempts: Math.min(attempts + addedAttempts, maxInt32),
+        dueMs: Math.floor(clocks.wallMs) + delayMs,
+        delayMs,
+      }
+      return delayed(this.#pending({ ...range, deliveryCount: keptCount, retry }, 'available', undefined), clocks)
+    }
+    switch (outcome) {
+      case 'done':
+        return this.#pending(range, 'finished', 'accepted')
+      case 'failed':
+        return this.#pending(range, 'finished', 'given-up')
+      case 'superseded':
+      case 'cancel':
+        return this.#pending(range, 'finished', 'cancelled')
+      case 'retry':
+        return postponed(0, deliveryCount, 1)
+      case 'postpone':
+        return postponed(0, deliveryCount, 0)
+      case 'unstarted':
+        return postponed(deliveryCount - 1, 0, 0)
+      case 'resume':
+        return postponed(deliveryCount, 0, 0)
+      case 'exhausted':
+        return this.#released(range, { ...rules, deliveryCountLimit: 0 })
+    }
+  }
+
+  /** Releases all records of a member. */
+  release(member: string, rules: DeliveryRules): void {
+    this.#changeAll((range) =>
+      range.state === 'acquired' && range.holder === member ? this.#released(range, rules) : range,
+    )
+  }
+
+  /** Releases the records whose locks have ended, and returns their number. */
+  expire(nowMs: number, rules: DeliveryRules): number {
+    const isExpired = ({ state, deadlineMs }: Range) => state === 'acquired' && deadlineMs <= nowMs
+    const count = this.#count(isExpired)
+    this.#changeAll((range) => (isExpired(range) ? this.#released(range, rules) : range))
+    return count
+  }
+
+  #released(range: Range, { deliveryCountLimit, hasDeadLetters }: DeliveryRules): Range {
+    if (range.deliveryCount < deliveryCountLimit) return this.#pending(range, 'available', undefined)
+    return this.#pending(range, hasDeadLetters ? 'archiving' : 'finished', 'exhausted')
+  }
+
+  /** The records that are stored as 'archiving'. The cause is not stored, so after a load the count has to tell it. */
+  deadLetters(deliveryCountLimit: number): DeadLetterRange[] {
+    return this.#ranges
+      .filter(({ state, writeId }) => state === 'archiving' && writeId === 0)
+      .map(({ firstOffset, lastOffset, deliveryCount, cause, retry }) => {
+        const isRejected = cause === undefined ? deliveryCount < deliveryCountLimit : cause === 'rejected'
+        return { firstOffset, lastOffset, deliveryCount: deliveryCount + (retry?.deliveries ?? 0), isRejected }
+      })
+  }
+
+  /** Finishes records of `deadLetters`. `isWritten` is false if the group no longer has a dead-letter topic. */
+  archive(offsets: Offsets, isWritten: boolean): void {
+    const cause = isWritten ? 'dead-lettered' : 'rejected'
+    this.#change(offsets, (range) => (range.state === 'archiving' ? this.#pending(range, 'finished', cause) : range))
+  }
+
+  /** All pending changes, also those of failed writes. Later changes belong to the next write. */
+  beginWrite(): StateWrite {
+    const startOffset = this.#ranges.find(({ state }) => state !== 'finished')?.firstOffset ?? this.#endOffset
+    const finishedCount = this.#count(({ state, firstOffset }) => state === 'finished' && firstOffset >= startOffset)
+    return {
+      writeId: this.#nextWriteId++,
+      startOffset,
+      deliveryCompleteCount: Math.min(finishedCount, maxInt32),
+      stateBatches: this.#ranges.filter((range) => range.writeId > 0 && range.firstOffset >= startOffset).map(batchOf),
+    }
+  }
+
+  onStored(writeId: number): void {
+    this.#storedWriteId = writeId
+    this.#changeAll((range) => {
+      if (range.writeId === 0 || range.writeId > writeId) return range
+      if (range.state !== 'finished') return { ...range, writeId: 0 }
+      const size = sizeOf(range)
+      const end = endOfCause[range.cause!]
+      if (end !== undefined) this.jobTotals[end] += size
+      if (end === 'done' || end === 'cancelled' || range.cause === 'given-up') this.totals.accepted += size
+      else if (end === 'failed') this.totals.archived += size
+      if (range.cause === 'dead-lettered') this.totals.deadLettered += size
+      return rangeOf(range, 'finished', 0)
+    })
+    this.#advanceStart()
+  }
+
+  #pending(range: Range, state: Range['state'], cause: Cause | undefined): Range {
+    this.#neededWriteId = this.#nextWriteId
+    return rangeOf(range, state, range.deliveryCount, this.#nextWriteId, cause)
+  }
+
+  /** Stored finished ranges are all alike, so at most one is at the start. */
+  #advanceStart(): void {
+    const [first] = this.#ranges
+    if (first?.state !== 'finished' || first.writeId > 0) return
+    this.#startOffset = first.lastOffset + 1
+    this.#ranges.shift()
+  }
+
+  #count(matches: (range: Range) => boolean): number {
+    let count = 0
+    for (const range of this.#ranges) if (matches(range)) count += sizeOf(range)
+    return count
+  }
+
+  /** Index of the first range that ends at or above `offset`. */
+  #indexOf(offset: Offset): number {
+    let low = 0
+    let high = this.#ranges.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#ranges[middle]!.lastOffset < offset) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #overlapping({ firstOffset, lastOffset }: Offsets): Range[] {
+    if (lastOffset < this.#startOffset) return []
+    return this.#ranges.slice(this.#indexOf(firstOffset), this.#indexOf(lastOffset) + 1)
+  }
+
+  /** Changes the part of each range within `offsets`. The window grows to include them. */
+  #change(offsets: Offsets, change: (range: Range) => Range): void {
+    const { firstOffset, lastOffset } = offsets
+    if (lastOffset < Math.max(firstOffset, this.#startOffset)) return
+    // The neighbours are included because they may merge.
+    const from = Math.max(0, this.#indexOf(firstOffset) - 1)
+    const before = this.#ranges.slice(from, this.#indexOf(lastOffset) + 2)
+    const replacedCount = before.length
+    this.#lockCount -= locksOf(before)
+    this.#retryCount -= retriesOf(before)
+    if (lastOffset >= this.#endOffset) {
+      before.push(rangeOf({ firstOffset: this.#endOffset, lastOffset }, 'available', 0))
+      this.#endOffset = lastOffset + 1
+    }
+    const after: Range[] = []
+    for (const range of before) {
+      if (range.lastOffset < firstOffset || range.firstOffset > lastOffset) {
+        append(after, range)
+        continue
+      }
+      if (range.firstOffset < firstOffset) append(after, { ...range, lastOffset: firstOffset - 1 })
+      append(after, change(clipped(range, offsets)))
+      if (range.lastOffset > lastOffset) append(after, { ...range, firstOffset: lastOffset + 1 })
+    }
+    this.#lockCount += locksOf(after)
+    this.#retryCount += retriesOf(after)
+    this.#ranges.splice(from, replacedCount, ...after)
+  }
+
+  #changeAll(change: (range: Range) => Range): void {
+    const after: Range[] = []
+    for (const range of this.#ranges) append(after, change(range))
+    this.#ranges = after
+    this.#lockCount = locksOf(after)
+    this.#retryCount = retriesOf(after)
+  }
+}
+
+/** Adds available records to `planned`, and returns false if the response must end with them. */
+function take(available: AcquiredRecords, allowance: Allowance, planned: AcquiredRecords[]): boolean {
+  const { firstOffset, deliveryCount, retry } = available
+  const { endOffset } = allowance
+  if (endOffset !== undefined) allowance.records = Math.max(0, endOffset - firstOffset)
+  const isStrict = allowance.isStrict || endOffset !== undefined
+  const count = isStrict ? Math.min(sizeOf(available), allowance.records) : sizeOf(available)
+  if (count > 0) {
+    planned.push({ firstOffset, lastOffset: firstOffset + count - 1, deliveryCount: deliveryCount + 1, retry })
+    allowance.isEmpty = false
+  }
+  allowance.records -= count
+  return allowance.records > 0 || !isStrict
+}
+
+/** Offsets with one acknowledgement type. */
+interface Run extends Offsets {
+  readonly type: number
+  readonly outcome?: JobOutcome | undefined
+  readonly delayMs: number
+}
+
+function runsOf({ firstOffset, lastOffset, acknowledgeTypes: types, job }: Acknowledgement): Run[] {
+  const delayMs = job?.delayMs ?? 0
+  if (types.length === 1)
+    return [{ firstOffset, lastOffset, type: types[0]!, outcome: outcomeById.get(job?.outcome ?? 0), delayMs }]
+  const runs: Run[] = []
+  let first = 0
+  for (let i = 0; i < types.length; i++) {
+    if (types[i] === types[i + 1]) continue
+    runs.push({ firstOffset: firstOffset + first, lastOffset: firstOffset + i, type: types[i]!, delayMs })
+    first = i + 1
+  }
+  return runs
+}
+
+function rangeOf(
+  { firstOffset, lastOffset, retry: history, firstDeliverySize = 0 }: Offsets & Partial<Range>,
+  state: Range['state'],
+  deliveryCount: number,
+  writeId = 0,
+  cause?: Cause,
+): Range {
+  const retry = state === 'finished' ? undefined : history
+  return {
+    firstOffset,
+    lastOffset,
+    state,
+    deliveryCount,
+    holder: '',
+    acquiredMs: 0,
+    deadlineMs: 0,
+    writeId,
+    cause,
+    retry,
+    firstDeliverySize,
+  }
+}
+
+/** Postpones an available range until its retry is due, but for no longer than the whole delay. */
+function delayed(range: Range, { wallMs, monotonicMs }: DelayClocks): Range {
+  if (range.state !== 'available' || range.retry === undefined || range.retry.dueMs <= wallMs) return range
+  const { dueMs, delayMs } = range.retry
+  const waitMs = delayMs < 0 ? dueMs - wallMs : Math.min(dueMs - wallMs, delayMs)
+  return { ...range, state: 'postponed', deadlineMs: monotonicMs + waitMs }
+}
+
+function clipped(range: Range, { firstOffset, lastOffset }: Offsets): Range {
+  if (firstOffset <= range.firstOffset && range.lastOffset <= lastOffset) return range
+  return {
+    ...range,
+    firstOffset: Math.max(range.firstOffset, firstOffset),
+    lastOffset: Math.min(range.lastOffset, lastOffset),
+  }
+}
+
+/** Appends a range, or extends the last one if the two are alike. */
+function append(ranges: Range[], range: Range): void {
+  const last = ranges.at(-1)
+  const isAlike =
+    last?.state === range.state &&
+    last.deliveryCount === range.deliveryCount &&
+    last.holder === range.holder &&
+    last.acquiredMs === range.acquiredMs &&
+    last.deadlineMs === range.deadlineMs &&
+    last.writeId === range.writeId &&
+    last.cause === range.cause &&
+    isSameRetry(last.retry, range.retry)
+  if (isAlike) ranges[ranges.length - 1] = { ...last, lastOffset: range.lastOffset }
+  else ranges.push(range)
+}
+
+function sizeOf({ firstOffset, lastOffset }: Offsets): number {
+  return lastOffset - firstOffset + 1
+}
+
+function isAcquirable({ state, writeId }: Range): boolean {
+  return state === 'available' && writeId === 0
+}
+
+function isWaiting({ state }: Range): boolean {
+  return state === 'available' || state === 'postponed'
+}
+
+function retriesOf(ranges: readonly Range[]): number {
+  let count = 0
+  for (const range of ranges) if (range.retry !== undefined && isWaiting(range)) count += sizeOf(range)
+  return count
+}
+
+/** An acknowledged record keeps its lock until that is stored, so consumers cannot run far ahead of a failing coordinator. */
+function locksOf(ranges: readonly Range[]): number {
+  let count = 0
+  for (const range of ranges) {
+    const hasRecord = range.cause !== 'skipped' && range.cause !== 'deleted'
+    if (range.state !== 'finished' || (range.writeId > 0 && hasRecord)) count += sizeOf(range)
+  }
+  return count
+}
+
+/** All finished records are stored alike. They then merge, so the state stays small behind one slow record. */
+function batchOf({ firstOffset, lastOffset, state, deliveryCount, retry }: Range): StateBatch {
+  if (state === 'finished')
+    return { firstOffset, lastOffset, deliveryState: deliveryStates.acknowledged, deliveryCount: 0 }
+  const deliveryState = state === 'archiving' ? deliveryStates.archiving : deliveryStates.available
+  return { firstOffset, lastOffset, deliveryState, deliveryCount, retry }
+}

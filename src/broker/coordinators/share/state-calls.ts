@@ -1,0 +1,42 @@
+import type { Offset } from '../../../foundation/base/index.ts'
+import { apis, type ErrorName } from '../../../foundation/protocol/index.ts'
+import type { ShareStateResult, ShareStateSummary } from './ports.ts'
+import type { StateBatch } from './state-batches.ts'
+
+/** The share coordinator's operations on one share partition. The names are those of the fields on the wire. */
+interface StateCalls {
+  readonly initialize: {
+    readonly input: { readonly stateEpoch: number; readonly startOffset: Offset | -1 }
+    readonly output: object
+  }
+  readonly read: {
+    readonly input: { readonly leaderEpoch: number }
+    readonly output: {
+      readonly stateEpoch: number
+      readonly startOffset: Offset | -1
+      readonly stateBatches: readonly StateBatch[]
+    }
+  }
+  readonly write: {
+    readonly input: ShareStateSummary & { readonly stateBatches: readonly StateBatch[] }
+    readonly output: object
+  }
+  readonly delete: { readonly input: object; readonly output: object }
+  readonly summary: { readonly input: { readonly leaderEpoch: number }; readonly output: ShareStateSummary }
+}
+
+export type StateCall = keyof StateCalls
+export type StateInput<Call extends StateCall> = StateCalls[Call]['input']
+export type StateResult<Call extends StateCall> = ShareStateResult<StateCalls[Call]['output']>
+
+export const stateApis = {
+  initialize: apis.InitializeShareGroupState,
+  read: apis.ReadShareGroupState,
+  write: apis.WriteShareGroupState,
+  delete: apis.DeleteShareGroupState,
+  summary: apis.ReadShareGroupStateSummary,
+} as const
+
+export function refused(error: ErrorName, message?: string): ShareStateResult<never> {
+  return { ok: false, error, message }
+}

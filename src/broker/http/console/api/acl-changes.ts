@@ -1,0 +1,70 @@
+import { isIP } from 'node:net'
+import { createAcls, deleteAcls } from '../../../../client/engine/admin/acls/index.ts'
+import type { Cluster } from '../../../../client/engine/index.ts'
+import { anonymous } from '../../../../control-plane/security/index.ts'
+import { UsageError } from '../../../../foundation/base/index.ts'
+import { type Acl, aclOperations, clusterResourceName } from '../../../../foundation/protocol/index.ts'
+import type { CallContext } from './call.ts'
+import type { Input } from './input.ts'
+import { requireAlterCluster, visitorOf } from './visitor.ts'
+
+const maxAcls = 100
+const resourceTypes = Object.keys(aclOperations) as Acl['resourceType'][]
+
+/** Creates the ACLs of `add`, and then deletes those of `remove`. So an edit leaves no moment without either. */
+export async function changeAcls(input: Input, context: CallContext): Promise<object> {
+  const [added = [], listed = []] = ['add', 'remove'].map((name) => {
+    const list = input.has(name) ? input.list(name) : []
+    if (list.length > maxAcls) throw new UsageError(`${name}: expected at most ${maxAcls} ACLs, got ${list.length}`)
+    return list.map(aclOf)
+  })
+  added.forEach(checkNew)
+  const removed = listed.filter((acl) => !added.some((each) => JSON.stringify(each) === JSON.stringify(acl)))
+  const principal = await visitorOf(input, context)
+  if (context.node.clientChecks?.authorizer === undefined) {
+    throw new UsageError('ACLs are off: authorizer.class.name turns them on')
+  }
+  requireAlterCluster(principal, context)
+  const { audit, withClient } = context
+  const user = principal === anonymous ? undefined : principal.name
+  const change = async (cluster: Cluster) => {
+    // Logged first, because one step may succeed although the other fails.
+    audit('changing ACLs from the console', { resource: 'cluster', value: { added, removed } }, user)
+    if (added.length > 0) await createAcls(cluster, added)
+    if (removed.length > 0) await deleteAcls(cluster, removed)
+  }
+  await withClient(change, undefined, user)
+  return {}
+}
+
+/** Every field is required. In a deletion, a missing one would match all ACLs. */
+function aclOf(input: Input): Acl {
+  return {
+    principal: input.text('principal'),
+    resourceType: input.oneOf('resourceType', resourceTypes),
+    resourceName: input.text('resourceName'),
+    patternType: input.oneOf('patternType', ['literal', 'prefixed']),
+    permission: input.oneOf('permission', ['allow', 'deny']),
+    operation: input.oneOf('operation', ['all', ...new Set(Object.values(aclOperations).flat())]),
+    host: input.text('host'),
+  }
+}
+
+/** Refuses an ACL that a broker would store, but that would never apply. */
+function checkNew({ principal, resourceType, resourceName, patternType, operation, host }: Acl): void {
+  const allowed: readonly string[] = ['all', ...aclOperations[resourceType]]
+  if (!/^User:./s.test(principal)) throw new UsageError(`Principal ${principal}: expected User:NAME, or User:*`)
+  if (!allowed.includes(operation)) {
+    throw new UsageError(`A ${resourceType} has no operation ${operation}: expected ${allowed.join(', ')}`)
+  }
+  if (host !== '*' && isIP(host.replace(/\/\d+$/, '')) === 0) {
+    throw new UsageError(`Host ${host}: expected an IP address, a block such as 10.0.0.0/8, or *`)
+  }
+  const isWildcard = resourceName === '*' && patternType === 'literal'
+  if (resourceType === 'topic' && !isWildcard && !/^[\w.-]+$/.test(resourceName)) {
+    throw new UsageError(`Topic ${resourceName}: expected letters, digits and . _ -, or the exact name * for all`)
+  }
+  if (resourceType === 'cluster' && resourceName !== clusterResourceName) {
+    throw new UsageError(`Cluster ${resourceName}: expected ${clusterResourceName}`)
+  }
+}

@@ -1,0 +1,30 @@
+import type { Cluster, ClusterOptions } from '../../../../client/engine/index.ts'
+import type { Platform } from '../../../../foundation/platform/index.ts'
+import type { Change, Logger } from '../../../../foundation/telemetry/index.ts'
+import type { NodeView } from '../../../node/index.ts'
+import type { History } from './history.ts'
+import type { Input } from './input.ts'
+import type { Stalls } from './stalls.ts'
+import type { Surveys } from './surveys.ts'
+
+/** Answers one call of the page. A `Buffer` is sent as it is, anything else as JSON. The page shows the message of a thrown `RookeryError`. */
+export type Call = (input: Input, context: CallContext) => Promise<object>
+
+export interface CallContext {
+  readonly node: NodeView
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly history: History
+  readonly stalls: Stalls
+  readonly surveys: Surveys
+  /** The visitor's IP address. */
+  readonly address: string
+  /** Logs a change. `by` is the Kafka user, where the call needs one: the console's own password names nobody. */
+  audit(message: string, change: Change, by?: string): void
+  /** Lends a Kafka client, which is closed if the visitor leaves or the work takes too long. The audit log names `user` for its requests. */
+  withClient<T>(
+    work: (cluster: Cluster) => Promise<T>,
+    isolation?: ClusterOptions['isolation'],
+    user?: string,
+  ): Promise<T>
+}

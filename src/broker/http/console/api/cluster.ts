@@ -1,0 +1,152 @@
+import {
+  type Cause,
+  type Cluster,
+  type ClusterDescription,
+  type ConfigEntry,
+  describeCluster,
+  describeConfigs,
+  describeLogDirs,
+  findBrokerConditions,
+  findRescueWarnings,
+  findWaits,
+  type LogDir,
+} from '../../../../client/engine/index.ts'
+import { rescueNoteOf, retentionResumesMs } from '../../../../control-plane/metadata/index.ts'
+import { RookeryError } from '../../../../foundation/base/index.ts'
+import { isAlterable } from '../../../../foundation/config/index.ts'
+import type { CallContext } from './call.ts'
+import { imageOf } from './image.ts'
+import type { Input } from './input.ts'
+import { isProtectedTopic } from './topic-changes.ts'
+import { topicRows } from './topics.ts'
+import { conditionCause, diskCauses, metadataCauses, probedCauses, spaceOf, waitCauses } from './trouble.ts'
+import { needsLogin } from './visitor.ts'
+
+interface Status {
+  readonly nodeId: number
+  readonly isReadOnly: boolean
+  /** A change of a schema or an ACL needs the login of a Kafka user. */
+  readonly needsLogin: boolean
+  readonly hasRegistry: boolean
+  readonly isReady: boolean
+  readonly problems: readonly string[]
+  /** The console does not change these. */
+  readonly internalTopics: readonly string[]
+}
+
+/** Asks no other node, so it answers at once during an outage. */
+export async function status(_input: Input, { node }: CallContext): Promise<Status> {
+  const { ok: isReady, problems: own, warnings } = await node.health('ready')
+  const { image, config } = node
+  const problems = [...own]
+  if (image !== undefined) {
+    if (problems.length > 0) problems.push('The states shown may be out of date')
+    problems.push(...metadataCauses(image, config.values.minInsyncReplicas).map(({ summary }) => summary))
+  }
+  problems.push(...warnings.map((warning) => `Node ${config.nodeId}: ${warning}`))
+  const internalTopics = image
+    ? topicRows(image)
+        .map(({ name }) => name)
+        .filter(isProtectedTopic)
+    : []
+  return {
+    nodeId: config.nodeId,
+    isReadOnly: config.values.httpConsole === 'read-only',
+    needsLogin: needsLogin(node),
+    hasRegistry: config.schemaRegistryListeners.length > 0,
+    isReady,
+    problems,
+    internalTopics,
+  }
+}
+
+/** The causes that `status` sums up, with advice. It asks no other node either. */
+export async function trouble(_input: Input, { node }: CallContext): Promise<readonly Cause[]> {
+  return metadataCauses(imageOf(node), node.config.values.minInsyncReplicas)
+}
+
+interface Troubled {
+  /** Trouble that the metadata does not show. */
+  readonly causes: readonly Cause[]
+}
+
+export function cluster(
+  input: Input,
+  { node, withClient, surveys }: CallContext,
+): Promise<ClusterDescription & Troubled> {
+  const describe = async () => {
+    const [description, conditions] = await withClient((client) =>
+      Promise.all([describeCluster(client), findBrokerConditions(client)]),
+    )
+    const waits = description.partitions.offline.length > 0 ? await withClient(findWaits) : []
+    const hasNote = rescueNoteOf(imageOf(node)) !== undefined || retentionResumesMs(imageOf(node)) > 0
+    const ofRescue = hasNote && description.quorumFault === null ? await withClient(findRescueWarnings) : []
+    return {
+      ...description,
+      causes: [
+        ...waitCauses(waits),
+        ...conditions.map(conditionCause),
+        ...ofRescue.map((each) => conditionCause({ ...each, isCritical: false })),
+        ...probedCauses(description, imageOf(node)),
+      ],
+    }
+  }
+  return surveys.take('cluster', input, describe, ({ partitions, quorumFault }) =>
+    quorumFault === null ? partitions.partitions : 0,
+  )
+}
+
+interface Directory extends Omit<LogDir, 'replicas'> {
+  readonly brokerId: number
+  readonly space: ReturnType<typeof spaceOf>
+  readonly replicaCount: number
+  /** Of its replicas. Other files on the same disk are not counted. */
+  readonly bytes: number
+}
+
+interface Disks extends Troubled {
+  readonly directories: readonly Directory[]
+  readonly problems: readonly string[]
+}
+
+/** The log directories of the brokers that are up. */
+export function disks(input: Input, { withClient, surveys }: CallContext): Promise<Disks> {
+  return surveys.take(
+    'disks',
+    input,
+    () => withClient(surveyDisks),
+    ({ directories, problems }) =>
+      problems.length > 0 ? 0 : directories.reduce((sum, { replicaCount }) => sum + replicaCount, 0),
+  )
+}
+
+async function surveyDisks(client: Cluster): Promise<Disks> {
+  const problems: string[] = []
+  const ask = async (brokerId: number): Promise<Directory[]> => {
+    try {
+      return (await describeLogDirs(client, brokerId, null)).map(({ replicas, ...directory }) => ({
+        ...directory,
+        brokerId,
+        space: spaceOf(directory),
+        replicaCount: replicas.length,
+        bytes: replicas.reduce((sum, { bytes }) => sum + bytes, 0),
+      }))
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      problems.push(`The disks of node ${brokerId} are missing: ${error.message}`)
+      return []
+    }
+  }
+  const ids = (await client.refresh([])).brokers.map(({ nodeId }) => nodeId).sort((left, right) => left - right)
+  const directories = (await Promise.all(ids.map(ask))).flat()
+  return { directories, problems, causes: diskCauses(directories) }
+}
+
+/** The settings of a topic or a broker. Brokers never send sensitive values. */
+export async function settings(input: Input, { withClient }: CallContext): Promise<readonly ConfigEntry[]> {
+  const resource = input.has('topic')
+    ? ({ kind: 'topic', name: input.text('topic') } as const)
+    : ({ kind: 'broker', name: String(input.number('broker')) } as const)
+  const entries = await withClient((client) => describeConfigs(client, resource))
+  return entries.map((entry) => ({ ...entry, readOnly: !isAlterable(entry) }))
+}

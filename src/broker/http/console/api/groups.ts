@@ -1,0 +1,193 @@
+import {
+  applyReset,
+  deleteGroup as deleteGroupOf,
+  describeGroup,
+  type GroupDescription,
+  type GroupLag,
+  groupLags,
+  latest,
+  type OffsetReset,
+  parseFroms,
+  planReset,
+  positionsAllowed,
+  probeOffsets,
+  type Range,
+  readersOf,
+  surveyGroups,
+} from '../../../../client/engine/index.ts'
+import { partitionName, UsageError } from '../../../../foundation/base/index.ts'
+import type { CallContext } from './call.ts'
+import { readGently } from './gentle-reader.ts'
+import type { Sample } from './history.ts'
+import { topicNamed } from './image.ts'
+import type { Input } from './input.ts'
+import { type SortValue, sortedBy } from './order.ts'
+import { nameFilter, type Page, pageOf } from './paging.ts'
+import type { Stall } from './stalls.ts'
+
+const samplesInList = 30
+/** For finding one record behind a run of transaction markers and aborted records. */
+const maxCheckMs = 100
+
+interface Trend {
+  readonly lag: number | null
+  readonly history: readonly Sample[]
+  /** The longest comes first. A row of a list has only that one. */
+  readonly stalls: readonly Stall[]
+}
+
+interface GroupList extends Page<GroupLag & Trend> {
+  readonly problems: readonly string[]
+}
+
+/** `topics` and `lag` need the offsets of every group. */
+const orders = {
+  name: ({ groupId }) => groupId,
+  state: ({ state }) => state,
+  type: ({ type }) => type,
+  topics: ({ topics }) => topics?.join() || null,
+  lag: ({ lag }) => lag,
+} satisfies Record<string, (group: Partial<GroupLag>) => SortValue>
+
+/** A topic name has no slash, so these keys are distinct. */
+const lagKey = (groupId: string, topic = '') => `lag/${topic}/${groupId}`
+const readKey = (groupId: string) => `read/${groupId}`
+
+/**
+ * All groups, or those that read `topic` with their lag in it. The lags on the page are always current. Names, states and the
+ * division into pages may be from a kept survey.
+ */
+export async function groups(input: Input, context: CallContext): Promise<GroupList> {
+  const { node, withClient, history, stalls, surveys } = context
+  const matches = nameFilter(input)
+  const sort = input.oneOf('sort', Object.keys(orders) as (keyof typeof orders)[], 'name')
+  const isDescending = input.flag('isDescending')
+  const topic = input.has('topic') ? topicNamed(node, input.text('topic')).name : undefined
+  const list = await withClient(async (cluster) => {
+    const walk = async () => {
+      const { groups: all, problems } = await surveyGroups(cluster)
+      const local = { id: node.config.nodeId, groups: node.instruments.groups?.groups() ?? [] }
+      let shown = all.filter(({ groupId }) => matches(groupId))
+      if (topic !== undefined) shown = await readersOf(cluster, topic, shown, local)
+      else if (sort === 'lag' || sort === 'topics') shown = await groupLags(cluster, shown, local)
+      const isSorted = sort === 'name' && !isDescending
+      const page = pageOf(isSorted ? shown : sortedBy(shown, orders[sort], isDescending), input)
+      return { page, problems, itemCount: problems.length === 0 ? all.length : 0 }
+    }
+    const query = [topic, sort, isDescending, input.has('page') && input.number('page'), input.text('filter', '')]
+    const { page, problems } = await surveys.take(`groups ${query}`, input, walk, ({ itemCount }) => itemCount)
+    const unread = new Map(page.rows.map(({ groupId }) => [groupId, [] as Range[]]))
+    const rows = await groupLags(
+      cluster,
+      page.rows,
+      undefined,
+      topic,
+      (groupId, topicPartition, nextOffset, endOffset) => {
+        if (nextOffset > endOffset) return
+        unread
+          .get(groupId)!
+          .push({ topic: topicPartition.topic, partition: topicPartition.partition, nextOffset, endOffset })
+      },
+    )
+    for (const row of rows) stalls.note(row, unread.get(row.groupId)!, topic)
+    return { ...page, rows: sortedBy(rows, orders[sort], isDescending), problems }
+  })
+  const found = await findStalls(list.rows, context)
+  const withTrend = (row: GroupLag) => ({
+    ...row,
+    history: history.add(lagKey(row.groupId, topic), row.lag, input.flag('isRepeat')).slice(-samplesInList),
+    stalls: found
+      .get(row.groupId)!
+      .filter((stall) => stall.topic === (topic ?? stall.topic))
+      .slice(0, 1),
+  })
+  return { ...list, rows: list.rows.map(withTrend) }
+}
+
+function findStalls(rows: readonly Pick<GroupLag, 'groupId'>[], { stalls, withClient, platform }: CallContext) {
+  const hasRecord = (range: Range) =>
+    withClient(async (cluster) => {
+      // A read beyond the start of an open transaction would wait for its end.
+      const stableOffset = (await probeOffsets(cluster, [range], latest)).get(partitionName(range))
+      if (typeof stableOffset !== 'number' || stableOffset <= range.nextOffset) return false
+      const stable = { ...range, endOffset: Math.min(range.endOffset, stableOffset) }
+      const endMs = platform.clock.monotonic() + maxCheckMs
+      let isFound = false
+      const { oversized } = await readGently(cluster, platform, [stable], {
+        take: (records) => {
+          isFound ||= records.length > 0
+        },
+        mayGoOn: () => !isFound && platform.clock.monotonic() < endMs,
+      })
+      return isFound || oversized !== undefined
+    }, 'read_committed')
+  return stalls.find(
+    rows.map(({ groupId }) => groupId),
+    hasRecord,
+  )
+}
+
+interface GroupDetails extends GroupDescription, Trend {
+  /** Committed offsets per second. */
+  readonly rates: readonly Sample[]
+}
+
+export async function group(input: Input, context: CallContext): Promise<GroupDetails> {
+  const { withClient, history, stalls } = context
+  const isRepeat = input.flag('isRepeat')
+  const groupId = input.text('group')
+  const found = await withClient((cluster) => describeGroup(cluster, groupId))
+  if (found.state === 'Dead') throw new UsageError(`There is no group ${groupId}`)
+  const committed = found.offsets.filter(({ committedOffset }) => committedOffset !== null)
+  const isKnown = committed.length > 0 && committed.every((each) => each.lag !== null)
+  const lag = isKnown ? committed.reduce((sum, each) => sum + each.lag!, 0) : null
+  const read = committed.reduce((sum, each) => sum + each.committedOffset!, 0)
+  const rates = history.addTotal(readKey(groupId), read, committed.length, isRepeat)
+  const unread = committed
+    .filter((each) => each.lag)
+    .map(({ topic, partition, ...offsets }) => ({
+      topic,
+      partition,
+      nextOffset: offsets.committedOffset!,
+      endOffset: offsets.endOffset!,
+    }))
+  stalls.note(found, unread)
+  const own = (await findStalls([found], context)).get(groupId)!
+  return { ...found, lag, history: history.add(lagKey(groupId), lag, isRepeat), rates, stalls: own }
+}
+
+export function previewReset(input: Input, { withClient }: CallContext): Promise<readonly OffsetReset[]> {
+  const to = parseFroms(input.text('to').trim(), Date.now())
+  if (to === undefined) throw new UsageError(`${input.text('to')}: expected ${positionsAllowed}`)
+  const topics = input.has('topic') ? [input.text('topic')] : []
+  return withClient((cluster) => planReset(cluster, input.text('group'), topics, to))
+}
+
+/** Commits the offsets of a preview. Planning again could give other offsets than the visitor saw. */
+export async function resetOffsets(
+  input: Input,
+  { withClient, history, audit }: CallContext,
+): Promise<{ readonly partitions: number }> {
+  const groupId = input.text('group')
+  const resets = input.list('offsets').map((each) => ({
+    topic: each.text('topic'),
+    partition: each.number('partition'),
+    newOffset: each.offset('newOffset'),
+  }))
+  await withClient((cluster) => applyReset(cluster, groupId, resets))
+  history.forget(readKey(groupId)) // skipped messages were not read
+  const value = Object.fromEntries(
+    resets.map(({ topic, partition, newOffset }) => [`${topic}-${partition}`, newOffset]),
+  )
+  audit('group offsets were reset from the console', { resource: `group ${groupId}`, value })
+  return { partitions: resets.length }
+}
+
+export async function deleteGroup(input: Input, { withClient, history, audit }: CallContext): Promise<object> {
+  const groupId = input.text('group')
+  await withClient((cluster) => deleteGroupOf(cluster, groupId))
+  history.forget(lagKey(groupId))
+  history.forget(readKey(groupId))
+  audit('group was deleted from the console', { resource: `group ${groupId}` })
+  return {}
+}

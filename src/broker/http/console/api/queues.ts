@@ -1,0 +1,228 @@
+import {
+  type Cluster,
+  ClusterUnreachableError,
+  changeJob as changeOpenJob,
+  connectionFaultText,
+  discardJobs as discardFailedJobs,
+  previewOf,
+  type QueueDescription,
+  QueueSurvey,
+  type RetryResult,
+  retryJobs as retryFailedJobs,
+  surveyGroups,
+} from '../../../../client/engine/index.ts'
+import { RookeryError, UsageError } from '../../../../foundation/base/index.ts'
+import { retryRiskOf } from '../../../../operations/writers/index.ts'
+import type { CallContext } from './call.ts'
+import { readGently } from './gentle-reader.ts'
+import type { Input } from './input.ts'
+import { readableRanges, sizeOf } from './ranges.ts'
+import { findUnreadQueues } from './unread-queues.ts'
+
+/** A scan reads the newest offsets of a topic. The command line reads all. */
+const maxScannedOffsets = 10_000
+const maxScannedBytes = 64 * 1024 * 1024
+/** The time for all scans of one call. */
+const scanTimeMs = 10_000
+const maxQueues = 100
+const maxJobs = 200
+/** A scan costs as much for this many offsets as a survey does for one item. */
+const offsetsPerItem = 10
+
+/** One group in one topic. `groupId` is null if no worker has started, and `counts` if the group reads no topic. */
+interface QueueRow {
+  readonly groupId: string | null
+  readonly workers: number
+  readonly counts: QueueDescription['topics'][number] | null
+  /** Done jobs per second since the previous survey. */
+  readonly rate: number | null
+}
+
+export function queues(input: Input, context: CallContext) {
+  return surveyed('queues', 0, input, context, async (survey, cluster, cost) => {
+    const { groups, problems } = await surveyGroups(cluster)
+    const shares = groups.filter(({ type }) => type === 'share')
+    if (shares.length > maxQueues) problems.push(`Only ${maxQueues} of ${shares.length} queues are shown`)
+    const hasAllGroups = problems.length === 0
+    if (hasAllGroups) cost.items += groups.length
+    const rows: QueueRow[] = []
+    for (const { groupId } of shares.slice(0, maxQueues)) {
+      const { workers, topics, problems: own } = await survey.describe(groupId)
+      if (topics.length === 0) rows.push({ groupId, workers, counts: null, rate: null })
+      for (const counts of topics) {
+        const rate =
+          counts.progress &&
+          context.history.rateOf(`done/${counts.topic}/${groupId}`, counts.progress.done, input.flag('isRepeat'))
+        rows.push({ groupId, workers, counts, rate })
+      }
+      problems.push(...own)
+    }
+    // A missing group may read any topic.
+    if (!hasAllGroups) return { rows, problems: [...new Set(problems)], uncheckedCount: 0 }
+    const readTopics = new Set(rows.flatMap(({ counts }) => counts?.topic ?? []))
+    // Kept apart from the counts, which so stay current in a cluster with many partitions.
+    const search = () => findUnreadQueues(cluster, readTopics, context)
+    const { topics, uncheckedCount } = await context.surveys.take(
+      'unread queues',
+      input,
+      search,
+      (each) => each.itemCount,
+    )
+    const unread = topics.filter((topic) => !readTopics.has(topic))
+    rows.push(...(await unreadRows(survey, unread, problems)))
+    return { rows, problems: [...new Set(problems)], uncheckedCount }
+  })
+}
+
+async function unreadRows(survey: QueueSurvey, topics: readonly string[], problems: string[]): Promise<QueueRow[]> {
+  const rows: QueueRow[] = []
+  if (topics.length > maxQueues)
+    problems.push(`Only ${maxQueues} of ${topics.length} topics without a worker are shown`)
+  try {
+    for (const topic of topics.slice(0, maxQueues)) {
+      const counts = {
+        ...(await survey.describeUnread(topic)),
+        topic,
+        partial: [],
+        isWaitingExact: true,
+        progress: null,
+      }
+      if (counts.waiting || counts.scheduled) rows.push({ groupId: null, workers: 0, counts, rate: null })
+    }
+  } catch (error) {
+    if (!(error instanceof RookeryError)) throw error
+    // The other topics are left out too, because each could wait for the same broker.
+    problems.push(`Some topics without a worker are missing: ${connectionFaultText(error)}`)
+  }
+  return rows
+}
+
+export function queue(input: Input, context: CallContext) {
+  const groupId = input.text('group')
+  return surveyed(`queue ${groupId}`, maxJobs, input, context, async (survey) => {
+    const { waitingJobs, runningJobs, scheduledJobs, failedJobs, ...summary } = await survey.describe(groupId)
+    const failed = failedJobs.slice(-maxJobs).map(({ letter, ...job }) => {
+      const { partition, offset, timestamp } = letter
+      const texts = {
+        id: job.id && cut(job.id),
+        error: cut(job.error),
+        stack: job.stack && cut(job.stack, 4000),
+        preview: previewOf(letter),
+      }
+      return { ...job, ...texts, letter: { partition, offset, timestamp } }
+    })
+    const shown = (jobs: typeof waitingJobs) => jobs.map((job) => ({ ...job, id: job.id && cut(job.id) }))
+    const open = {
+      waitingJobs: shown(waitingJobs),
+      runningJobs: shown(runningJobs),
+      scheduledJobs: shown(scheduledJobs),
+    }
+    const known = summary.topics.flatMap(({ progress }) => progress ?? [])
+    const ratesOf = (end: 'done' | 'failed') => {
+      const total = known.reduce((sum, each) => sum + each[end], 0)
+      return known.length === 0
+        ? []
+        : context.history.addTotal(`${end}//${groupId}`, total, known.length, input.flag('isRepeat'))
+    }
+    const rates = { done: ratesOf('done'), failed: ratesOf('failed') }
+    return { ...summary, ...open, failedJobs: failed.reverse(), rates }
+  })
+}
+
+/** Retries the jobs that the visitor saw, and not those that have failed since. With a `warning`, it has retried none. */
+export async function retryJobs(
+  input: Input,
+  context: CallContext,
+): Promise<RetryResult & { readonly warning?: string }> {
+  const groupId = input.text('group')
+  const names = jobNames(input)
+  return await context.withClient(async (cluster) => {
+    const jobs = await gentleSurvey(cluster, context).survey.failedJobs(groupId, names)
+    const { check, warning } = await retryRiskOf(cluster, jobs)
+    if (warning !== undefined && !input.flag('isWarned')) {
+      return { retried: [], failures: jobs.map(({ name }) => ({ name, error: warning })), warning }
+    }
+    const result = await retryFailedJobs(cluster, groupId, jobs, check)
+    context.audit('failed jobs were retried from the console', { resource: `group ${groupId}`, value: { jobs: names } })
+    return result
+  }, 'read_committed')
+}
+
+export async function discardJobs(input: Input, context: CallContext): Promise<{ readonly discarded: number }> {
+  const groupId = input.text('group')
+  const names = jobNames(input)
+  const discarded = await context.withClient(async (cluster) => {
+    const jobs = await gentleSurvey(cluster, context).survey.failedJobs(groupId, names)
+    await discardFailedJobs(cluster, groupId, jobs)
+    return jobs.length
+  }, 'read_committed')
+  context.audit('failed jobs were discarded from the console', { resource: `group ${groupId}`, value: { jobs: names } })
+  return { discarded }
+}
+
+/** Cancels a waiting or scheduled job, or makes a scheduled one due now. */
+export async function changeJob(input: Input, context: CallContext): Promise<object> {
+  const [groupId, job, change] = [input.text('group'), input.text('job'), input.oneOf('change', ['cancel', 'resume'])]
+  await context.withClient((cluster) => changeOpenJob(cluster, groupId, job, change), 'read_committed')
+  context.audit('job was changed from the console', { resource: `group ${groupId}`, value: { job, change } })
+  return {}
+}
+
+function jobNames(input: Input): string[] {
+  const names = input.list('jobs').map((each) => each.text('name'))
+  if (names.length === 0 || names.length > maxJobs) throw new UsageError(`jobs: expected 1 to ${maxJobs} jobs`)
+  return names
+}
+
+/** `work` adds to `cost.items` what it walks besides the scans. */
+async function surveyed<T>(
+  key: string,
+  maxListed: number,
+  input: Input,
+  context: CallContext,
+  work: (survey: QueueSurvey, cluster: Cluster, cost: { items: number }) => Promise<T>,
+): Promise<T> {
+  const walk = () =>
+    context.withClient(async (cluster) => {
+      const { survey, cost } = gentleSurvey(cluster, context, maxListed)
+      return { result: await work(survey, cluster, cost), cost }
+    }, 'read_committed')
+  return (await context.surveys.take(key, input, walk, ({ cost }) => cost.items)).result
+}
+
+function gentleSurvey(cluster: Cluster, { platform }: CallContext, maxListed = 0) {
+  const cost = { items: 0 }
+  const endMs = platform.clock.monotonic() + scanTimeMs
+  const survey = new QueueSurvey(
+    cluster,
+    async (topic, take) => {
+      const { ranges, unreadable } = await readableRanges(cluster, [topic])
+      const share = Math.ceil(maxScannedOffsets / Math.max(1, ranges.length))
+      const tails = ranges.map((each) => ({ ...each, nextOffset: Math.max(each.nextOffset, each.endOffset - share) }))
+      cost.items += sizeOf(tails) / offsetsPerItem
+      let sizeBytes = 0
+      const { finished, oversized } = await readGently(cluster, platform, tails, {
+        take(records) {
+          for (const record of records) {
+            sizeBytes += record.value?.length ?? 0
+            take(record)
+          }
+        },
+        mayGoOn: () => sizeBytes < maxScannedBytes && platform.clock.monotonic() < endMs,
+      })
+      // Without its newest records, a scan would show jobs that are cancelled or retried.
+      if (finished.size < tails.length || oversized !== undefined) {
+        throw new ClusterUnreachableError(`${topic} is too large for the console: use rookery queues`, {
+          retriable: false,
+        })
+      }
+      return unreadable.length === 0 && sizeOf(tails) === sizeOf(ranges)
+    },
+    maxListed,
+  )
+  return { survey, cost }
+}
+
+function cut(text: string, maxLength = 500): string {
+  return text.length <= maxLength ? text : `${text.slice(0, maxLength).toWellFormed()}…`
+}

@@ -1,0 +1,62 @@
+import {
+  type Cluster,
+  earliest,
+  latest,
+  missingText,
+  probeOffsets,
+  type Range,
+} from '../../../../client/engine/index.ts'
+import { partitionName, type TopicPartition, UsageError } from '../../../../foundation/base/index.ts'
+
+interface ReadableRanges {
+  readonly ranges: readonly Range[]
+  /** Partitions without a leader that answers. */
+  readonly unreadable: readonly TopicPartition[]
+  /** Offsets beyond the ranges that an open transaction hides from a `read_committed` client. */
+  readonly unstable: number
+}
+
+/** The first offset and the end of each partition of the topics, or of partition `only`. */
+export async function readableRanges(
+  cluster: Cluster,
+  topics: readonly string[],
+  only?: number,
+): Promise<ReadableRanges> {
+  const led: TopicPartition[] = []
+  const unreadable: TopicPartition[] = []
+  for (const topic of topics) {
+    const { partitions } = await cluster.topic(topic)
+    if (only !== undefined && only >= partitions.length)
+      throw new UsageError(missingText(topic, only, partitions.length))
+    for (const { partition, leaderId } of partitions) {
+      const list = leaderId < 0 ? unreadable : led
+      if (only === undefined || only === partition) list.push({ topic, partition })
+    }
+  }
+  // High watermarks are asked for before the ends, so that a record that arrives between the two is not counted.
+  const [highWatermarks, firsts, ends] = await Promise.all([
+    probeOffsets(cluster, cluster.isolationLevel === 1 ? led : [], latest, 0),
+    probeOffsets(cluster, led, earliest),
+    probeOffsets(cluster, led, latest),
+  ])
+  let unstable = 0
+  const ranges: Range[] = []
+  for (const topicPartition of led) {
+    const name = partitionName(topicPartition)
+    const nextOffset = firsts.get(name)
+    const endOffset = ends.get(name)
+    if (typeof nextOffset !== 'number' || typeof endOffset !== 'number') {
+      unreadable.push(topicPartition)
+      continue
+    }
+    ranges.push({ topic: topicPartition.topic, partition: topicPartition.partition, nextOffset, endOffset })
+    const highWatermark = highWatermarks.get(name)
+    if (typeof highWatermark === 'number') unstable += Math.max(0, highWatermark - endOffset)
+  }
+  return { ranges, unreadable, unstable }
+}
+
+/** Counts offsets. Compaction and transaction markers make the number of records smaller. */
+export function sizeOf(ranges: readonly Range[]): number {
+  return ranges.reduce((sum, { nextOffset, endOffset }) => sum + Math.max(0, endOffset - nextOffset), 0)
+}

@@ -1,0 +1,146 @@
+import { RequestRefusedError, UnknownTopicError } from '../../../client/engine/index.ts'
+import {
+  jsonValueCountOf,
+  maxJsonValues,
+  RepeatedLines,
+  RookeryError,
+  UsageError,
+} from '../../../foundation/base/index.ts'
+import type { Platform } from '../../../foundation/platform/index.ts'
+import { AuditLog, consoleClientId, type Logger } from '../../../foundation/telemetry/index.ts'
+import type { NodeView } from '../../node/index.ts'
+import { type Reply, type RouteRequest, textReply, wrongMethod } from '../route.ts'
+import type { Call, CallContext } from './api/call.ts'
+import { changes, questions } from './api/calls.ts'
+import { ClientPool } from './api/client-pool.ts'
+import { History } from './api/history.ts'
+import { Input } from './api/input.ts'
+import { Stalls } from './api/stalls.ts'
+import { Surveys } from './api/surveys.ts'
+import { CallRefusedError } from './api/visitor.ts'
+import { pageFile } from './page-files.ts'
+
+/** Well below the listener's limit of connections, which leaves room for probes and scrapes. */
+const maxRunningCalls = 12
+const maxBodyBytes = 4 * 1024 * 1024
+
+const calls = new Map<string, Call>(Object.entries({ ...questions, ...changes }))
+
+/** The calls that show records, each with the field of its input that names them. */
+const recordReaders = new Map<Call, string>([
+  [questions.messages, 'topic'],
+  [questions.message, 'topic'],
+  [questions.download, 'topic'],
+  [questions.queue, 'group'],
+])
+
+/** Serves the page and its calls. A call is a POST of JSON to /api/NAME. A failure is answered as plain text. */
+export class ConsoleRoutes {
+  readonly #context: Omit<CallContext, 'withClient' | 'address' | 'audit'>
+  readonly #audit: AuditLog
+  readonly #reads: RepeatedLines
+  readonly #pool: ClientPool
+  #runningCalls = 0
+
+  constructor(node: NodeView, platform: Platform, logger: Logger) {
+    const { clock } = platform
+    this.#context = {
+      node,
+      platform,
+      logger,
+      history: new History(clock),
+      stalls: new Stalls(clock),
+      surveys: new Surveys(node, clock),
+    }
+    this.#audit = new AuditLog(logger)
+    this.#reads = new RepeatedLines(clock, { windowMs: 60_000, maxLines: 10_000 })
+    this.#pool = new ClientPool(node, platform)
+  }
+
+  async answer(request: RouteRequest): Promise<Reply> {
+    try {
+      return await (request.path.startsWith('/api/') ? this.#call(request) : pageFile(request))
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      const status = statusOf(error)
+      // A timeout alone does not tell that the quorum is lost, and a dialog covers the banner that does.
+      const isChange = request.path.slice('/api/'.length) in changes
+      const causes = isChange && status === 503 ? (await this.#context.node.health('ready')).problems : []
+      return textReply(status, [error.message, ...causes].join('. '))
+    }
+  }
+
+  close(): void {
+    this.#pool.close()
+  }
+
+  /** The console reads records past the ACLs. A page that follows a topic gets one line a minute. */
+  #auditRead(call: Call, input: Input, address: string): void {
+    const kind = recordReaders.get(call)
+    if (kind === undefined || !this.#context.node.restrictsClients) return
+    const resource = `${kind} ${input.text(kind)}`
+    if (!this.#reads.admits(`${address} ${resource}`)) return
+    this.#audit.write({ by: 'console', address, clientId: consoleClientId }, 'records were read from the console', [
+      { resource },
+    ])
+  }
+
+  async #call({ method, path, headers, body, address, signal }: RouteRequest): Promise<Reply> {
+    const name = path.slice('/api/'.length)
+    const call = calls.get(name)
+    if (call === undefined) return textReply(404, 'Not found')
+    if (method !== 'POST') return wrongMethod(method, 'POST')
+    // Another site can send this type only after a CORS preflight, which is never granted.
+    if (!/^application\/json\s*(?:;|$)/.test(headers['content-type'] ?? '')) {
+      return textReply(415, 'Content-Type: expected application/json')
+    }
+    if (name in changes && this.#context.node.config.values.httpConsole === 'read-only') {
+      return textReply(403, 'The console is read-only (http.console)')
+    }
+    if (this.#runningCalls >= maxRunningCalls) return textReply(503, 'The console is busy: try again in a moment')
+    this.#runningCalls++
+    try {
+      const input = Input.parse(await readText(body))
+      const start = performance.eventLoopUtilization()
+      const result = await call(input, {
+        ...this.#context,
+        address,
+        audit: (message, change, by = 'console') =>
+          this.#audit.write({ by, address, clientId: consoleClientId }, message, [change]),
+        withClient: (work, isolation, user) => this.#pool.lend(work, signal, isolation, user),
+      })
+      this.#auditRead(call, input, address)
+      if (Buffer.isBuffer(result)) return { status: 200, contentType: 'application/octet-stream', body: result }
+      const json = JSON.stringify(result)
+      // The page paces itself by this. Unlike the time that it sees, this leaves out the network and waits for other nodes.
+      // It includes the encoding, which is all that a kept result costs.
+      const timing = { 'server-timing': `busy;dur=${performance.eventLoopUtilization(start).active.toFixed(1)}` }
+      return { status: 200, contentType: 'application/json', body: json, headers: timing }
+    } finally {
+      this.#runningCalls--
+    }
+  }
+}
+
+/** Reads an oversized body to its end too. Otherwise the client would see a broken connection and no message. */
+async function readText(body: AsyncIterable<Buffer>): Promise<string> {
+  const chunks: Buffer[] = []
+  let size = 0
+  for await (const chunk of body) {
+    size += chunk.length
+    if (size <= maxBodyBytes) chunks.push(chunk)
+  }
+  if (size > maxBodyBytes) throw new UsageError(`The request has ${size} bytes: expected at most ${maxBodyBytes}`)
+  const bytes = Buffer.concat(chunks)
+  const count = jsonValueCountOf(bytes)
+  if (count > maxJsonValues)
+    throw new UsageError(`The request has ${count} JSON values: expected at most ${maxJsonValues}`)
+  return bytes.toString()
+}
+
+function statusOf(error: RookeryError): number {
+  if (error instanceof CallRefusedError) return error.status
+  if (error instanceof UsageError) return 400
+  if (error instanceof UnknownTopicError) return 404
+  return error instanceof RequestRefusedError && !error.retriable ? 409 : 503
+}

@@ -1,0 +1,121 @@
+import type { QuorumDescription, QuorumMember } from '../../../../client/engine/index.ts'
+import type { Params } from './address.ts'
+import { usePolled } from './calls.ts'
+import { TrafficCharts } from './chart.tsx'
+import { numberText, sizeText } from './format.ts'
+import { bytesOf, diskCell, Nodes, nodeStatesOf, usedShare } from './nodes.tsx'
+import { Badge, Facts, Heading, Loaded, Problem, Tabs } from './parts.tsx'
+import { Settings } from './settings.tsx'
+import { Table } from './table.tsx'
+import { Trouble } from './trouble.tsx'
+
+export const clusterTabs = { cluster: 'Overview', clients: 'Clients', reassignments: 'Reassignments' }
+
+export function ClusterScreen() {
+  const trouble = usePolled('trouble')
+  const polled = usePolled('cluster')
+  const disks = usePolled('disks', {}, { isDue: polled.data !== undefined })
+  const directories = disks.data?.directories
+  return (
+    <>
+      <Heading title="Cluster">
+        <code class="muted">{polled.data?.clusterId}</code>
+      </Heading>
+      <Tabs label="Cluster" tabs={clusterTabs} current="cluster" />
+      <Trouble causes={[...(trouble.data ?? []), ...(polled.data?.causes ?? []), ...(disks.data?.causes ?? [])]} />
+      <Loaded from={polled}>
+        {(cluster) => (
+          <>
+            <Facts
+              facts={{
+                Controller: cluster.controllerId === null ? 'None' : `Node ${cluster.controllerId}`,
+                'Brokers up': nodeStatesOf(cluster).filter(({ isUp }) => isUp).length,
+                'Topics, with internal ones': numberText(cluster.partitions.topics),
+                'Their partitions': numberText(cluster.partitions.partitions),
+                'On disk': sizeText(bytesOf(directories)),
+              }}
+            />
+            <h2>Nodes</h2>
+            <Problem text={disks.error ?? disks.data?.problems.join('. ')} />
+            <Nodes states={nodeStatesOf(cluster)} directories={directories} />
+            {cluster.quorum && <Quorum {...cluster.quorum} />}
+            <h2>Traffic</h2>
+            <TrafficCharts />
+          </>
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+function Quorum({ voters, observers, leaderId, leaderEpoch, highWatermark, leaderTimestamp }: QuorumDescription) {
+  const roleOf = (member: QuorumMember) =>
+    member.id === leaderId ? 'Leader' : voters.includes(member) ? 'Voter' : 'Observer'
+  const ago = (timestamp: number) =>
+    timestamp < 0 ? 'Never' : `${(Math.max(0, leaderTimestamp - timestamp) / 1000).toFixed(1)} s ago`
+  return (
+    <>
+      <h2>
+        Metadata quorum{' '}
+        <span class="muted">
+          epoch {leaderEpoch}, offset {numberText(highWatermark)}
+        </span>
+      </h2>
+      <Table
+        label="Metadata quorum"
+        rows={[...voters, ...observers]}
+        columns={[
+          { title: 'Node', value: ({ id }) => id, cell: ({ id }) => `Node ${id}` },
+          {
+            title: 'Role',
+            value: roleOf,
+            cell: (member) => <Badge tone={member.id === leaderId ? 'accent' : 'plain'}>{roleOf(member)}</Badge>,
+          },
+          {
+            title: 'Behind',
+            class: 'number',
+            value: ({ logEndOffset }) => (logEndOffset < 0 ? null : Math.max(0, highWatermark - logEndOffset)),
+          },
+          {
+            title: 'Last contact',
+            class: 'number',
+            value: (member) => -member.lastFetchTimestamp,
+            cell: (member) => ago(member.lastFetchTimestamp),
+          },
+        ]}
+      />
+    </>
+  )
+}
+
+export function BrokerScreen({ params: { id } }: { params: Params }) {
+  const disks = usePolled('disks')
+  return (
+    <>
+      <Heading title={`Node ${id}`} />
+      <h2>Log directories</h2>
+      <Loaded from={disks}>
+        {({ directories }) => (
+          <Table
+            label="Log directories"
+            rows={directories.filter(({ brokerId }) => brokerId === Number(id))}
+            empty="The node does not respond."
+            columns={[
+              {
+                title: 'Directory',
+                class: 'wrap half',
+                value: ({ path }) => path,
+                cell: ({ path }) => <code>{path}</code>,
+              },
+              { title: 'Replicas', class: 'number minor', value: ({ replicaCount }) => replicaCount },
+              { title: 'Size', class: 'number', value: ({ bytes }) => bytes, cell: ({ bytes }) => sizeText(bytes) },
+              { title: 'Disk used', class: 'number', value: usedShare, cell: diskCell },
+            ]}
+          />
+        )}
+      </Loaded>
+      <h2>Settings</h2>
+      <Settings of={{ broker: Number(id) }} />
+    </>
+  )
+}

@@ -1,0 +1,66 @@
+import { maxTopicLength, type ProducerId, type TopicPartition } from '../../../foundation/base/index.ts'
+import type { Clock, HeapClient } from '../../../foundation/platform/index.ts'
+import { BatchView, batchHeaderBytes } from '../../../foundation/protocol/index.ts'
+import { type PartitionLog, RefusedProducers } from '../../../storage/log/index.ts'
+
+/** A client's batch. `log` is undefined unless this broker has an open replica. */
+interface SentBatch extends TopicPartition {
+  readonly records: Buffer | null
+  readonly client: HeapClient
+  readonly log?: Pick<PartitionLog, 'hasProducer'> | undefined
+}
+
+/**
+ * Keeps an idempotent producer's first batches in order when one is refused before it reaches the log, for example because the
+ * broker has yet to learn that it leads. A log accepts any sequence from a producer that it does not know.
+ */
+export class FirstBatches {
+  readonly #refused: RefusedProducers
+
+  constructor(clock: Clock) {
+    this.#refused = new RefusedProducers(clock)
+  }
+
+  /** While this is true, `mustWait` is false for every batch. */
+  get isEmpty(): boolean {
+    return this.#refused.isEmpty
+  }
+
+  /** The batch gets an error after which its producer sends it again. */
+  onRefused(batch: SentBatch): void {
+    const view = viewIfUnknown(batch)
+    if (view !== undefined) this.#refused.add(keyOf(batch, view), view, batch.client)
+  }
+
+  /** True if the batch must be refused too, because it would overtake a refused one. */
+  mustWait(batch: SentBatch): boolean {
+    const view = viewIfUnknown(batch)
+    if (view === undefined) return false
+    const key = keyOf(batch, view)
+    const overtakes = this.#refused.mayOvertake(key, view, batch.client)
+    if (overtakes) this.#refused.add(key, view, batch.client)
+    else this.#refused.remove(key)
+    return overtakes
+  }
+}
+
+export const overtakingRefusal = {
+  ok: false,
+  reason: 'not-enough-replicas',
+  message: 'An earlier batch of this producer was refused, and must come first',
+} as const
+
+export function knowsProducer(log: SentBatch['log'], records: Buffer): boolean {
+  return log?.hasProducer(new BatchView(records).producerId as ProducerId) === true
+}
+
+function viewIfUnknown({ topic, records, log }: SentBatch): BatchView | undefined {
+  // A client may name any topic, but none of a greater length can come to exist.
+  if (records === null || records.length < batchHeaderBytes || topic.length > maxTopicLength) return undefined
+  const view = new BatchView(records)
+  return view.producerId < 0 || knowsProducer(log, records) ? undefined : view
+}
+
+function keyOf({ topic, partition }: TopicPartition, { producerId }: BatchView): string {
+  return `${topic} ${partition} ${producerId}`
+}

@@ -1,0 +1,100 @@
+import { partitionOfKey } from '../../client/engine/index.ts'
+import { jobHeaders, scheduleHeaders } from '../../foundation/base/index.ts'
+import type { TopicConfig } from '../../foundation/config/index.ts'
+import type { Repeats } from '../../foundation/cron/index.ts'
+import {
+  batchHeaderBytes,
+  buildBatch,
+  encodedSizeOf,
+  type RecordContent,
+  type RecordInput,
+  withHeaders,
+  withoutHeaders,
+} from '../../foundation/protocol/index.ts'
+import { sizeOf } from './batches.ts'
+import { deliveryKeyOf, headerText, scheduleHeaderNames } from './due-time.ts'
+import type { DueRecord } from './pending-records.ts'
+import type { Target } from './target.ts'
+
+/** The two records that a transaction writes for one due record. */
+export interface Delivery {
+  readonly due: DueRecord
+  /** The partition of the target. */
+  readonly partition: number
+  readonly record: RecordInput
+  /** For the schedule topic: a tombstone, or the next occurrence. */
+  readonly successor: RecordInput
+}
+
+export interface DeliveryContext {
+  readonly target: Target
+  /** The settings of the schedule topic. */
+  readonly config: TopicConfig
+  readonly repeats: Repeats
+  readonly nowMs: number
+}
+
+/** Returns the reason if the record cannot be delivered with the present settings. */
+export function deliveryOf(due: DueRecord, content: RecordContent, context: DeliveryContext): Delivery | string {
+  const { target, config, nowMs } = context
+  const key = deliveryKeyOf(content.headers)
+  if (key === null && target.config.cleanupPolicy.compact) {
+    return `The target ${target.topic} is compacted, so a record needs the header ${scheduleHeaders.key}`
+  }
+  const nextMs = nextOccurrenceMs(content, context)
+  const bare = {
+    timestamp: nowMs,
+    key,
+    value: content.value,
+    headers: withoutHeaders(content.headers, scheduleHeaderNames),
+  }
+  const dated = { ...bare, headers: withJobTimes(bare.headers, due.dueMs, nextMs) }
+  const record = fits(dated, target.config) ? dated : bare
+  if (!fits(record, target.config)) {
+    return `The record is larger than max.message.bytes=${target.config.maxMessageBytes} of the target ${target.topic}`
+  }
+  const successor = successorOf(content, nextMs, nowMs)
+  if (!fits(successor, config)) {
+    return `The next occurrence is larger than max.message.bytes=${config.maxMessageBytes} of the schedule topic`
+  }
+  const { writable, partitionCount } = target
+  const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
+  return { due, partition, record, successor }
+}
+
+/** The next occurrence counts from now, so a repeat that was missed several times is delivered once. */
+function nextOccurrenceMs({ headers }: RecordContent, { repeats, nowMs }: DeliveryContext): number | undefined {
+  const expression = headerText(headers, scheduleHeaders.repeat)
+  if (expression === undefined) return undefined
+  const next = repeats.next(expression, headerText(headers, scheduleHeaders.zone), nowMs)
+  return next.ok && Number.isFinite(next.ms) ? next.ms : undefined
+}
+
+/** Only a job of `rookery/queue` gets them. It may have those of an earlier job, whose headers a handler passed on. */
+function withJobTimes(headers: RecordContent['headers'], dueMs: number, nextMs: number | undefined) {
+  const { id, dueAt, nextAt } = jobHeaders
+  if (headerText(headers, id) === undefined) return headers
+  const time = (key: string, ms: number | undefined) => (ms === undefined ? [] : [{ key, value: Buffer.from(`${ms}`) }])
+  return withHeaders(withoutHeaders(headers, [dueAt, nextAt]), [...time(dueAt, dueMs), ...time(nextAt, nextMs)])
+}
+
+function successorOf({ key, value, headers }: RecordContent, nextMs: number | undefined, nowMs: number): RecordInput {
+  const { at, after } = scheduleHeaders
+  if (nextMs === undefined) return { timestamp: nowMs, key, value: null }
+  const kept = withoutHeaders(headers, [at, after])
+  const dueAt = { key: at, value: Buffer.from(new Date(nextMs).toISOString()) }
+  return { timestamp: nowMs, key, value, headers: withHeaders(kept, [dueAt]) }
+}
+
+export function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
+  if (batchHeaderBytes + sizeOf(record) <= maxMessageBytes) return true
+  const { key, value, headers = [] } = record
+  // A record may have unpacked to 64 MiB, which is not worth a copy.
+  if ((key?.length ?? 0) + (value?.length ?? 0) + encodedSizeOf(headers) > maxMessageBytes) return false
+  return buildBatch({ records: [record] }).length <= maxMessageBytes
+}
+
+/** Offsets come in strides, since tombstones and markers lie between the records. A plain modulo would skip partitions. */
+function spread(offset: number): number {
+  return Math.imul(offset, 0x9e3779b1) >>> 12
+}

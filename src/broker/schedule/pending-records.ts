@@ -1,0 +1,210 @@
+import type { Offset } from '../../foundation/base/index.ts'
+import { doubled, IdTable, type RecordId } from './id-table.ts'
+
+/** A record that was taken from the queue. It is valid until the next change of its id. */
+export interface DueRecord {
+  readonly id: RecordId
+  readonly offset: Offset
+  readonly sizeBytes: number
+  readonly dueMs: number
+  readonly slot: number
+}
+
+/**
+ * Why a record is not in the queue:
+ *
+ *   taken        it is being delivered
+ *   unsettled    the log has a later record of its id, which is not committed or aborted yet
+ *   unavailable  its partition of the target takes no writes
+ *   refused      the target would refuse it
+ *   invalid      it has no valid due time
+ */
+const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid'] as const
+export type AsideReason = (typeof reasons)[number]
+
+/** The memory of a pending record, on average: the arrays double. */
+export const pendingRecordBytes = 90
+
+/**
+ * The pending records of one partition: by id, and in a queue by due time and offset. A record is a slot in typed arrays,
+ * which the garbage collector need not visit. They begin with different lengths, so that they grow in different turns.
+ */
+export class PendingRecords {
+  readonly #ids = new IdTable()
+  #dueMs = new Float64Array(64)
+  #offsets = new Float64Array(72)
+  #sizes = new Int32Array(80)
+  /** By slot: its index in `#heap`, or -1 less the index of its reason in `reasons`. */
+  #positions = new Int32Array(88)
+  /** A binary heap of slots. */
+  #heap = new Int32Array(96)
+  #queuedCount = 0
+  /** By reason: slots, in the order in which they were set aside. */
+  readonly #aside = reasons.map(() => new Set<number>())
+
+  get size(): number {
+    return this.#ids.size
+  }
+
+  /** The due time of the first record in the queue; Infinity if it is empty. */
+  get nextDueMs(): number {
+    return this.#queuedCount === 0 ? Number.POSITIVE_INFINITY : this.#dueMs[this.#heap[0]!]!
+  }
+
+  has(key: Buffer): boolean {
+    return this.#ids.find(key) !== undefined
+  }
+
+  /** Undefined unless the id is pending with a valid time. */
+  dueMsOf(key: Buffer): number | undefined {
+    const slot = this.#ids.find(key)
+    return slot === undefined || this.#asideFor('invalid').has(slot) ? undefined : this.#dueMs[slot]
+  }
+
+  /** Adds or replaces a record. Without a due time it is set aside as invalid. */
+  set(key: Buffer, offset: Offset, dueMs: number | undefined, sizeBytes: number): void {
+    const { size } = this
+    const slot = this.#ids.findOrAdd(key)
+    if (this.size > size) this.#makeRoom(slot)
+    else this.#detach(slot)
+    this.#dueMs[slot] = dueMs ?? 0
+    this.#offsets[slot] = offset
+    this.#sizes[slot] = sizeBytes
+    if (dueMs === undefined) this.#putAside(slot, 'invalid')
+    else this.#enqueue(slot)
+  }
+
+  delete(key: Buffer): void {
+    const slot = this.#ids.find(key)
+    if (slot !== undefined) this.remove({ slot })
+  }
+
+  remove({ slot }: Pick<DueRecord, 'slot'>): void {
+    this.#detach(slot)
+    this.#ids.remove(slot)
+  }
+
+  /** Takes the first record of the queue if it is due. */
+  takeDue(nowMs: number): DueRecord | undefined {
+    if (this.nextDueMs > nowMs) return undefined
+    const slot = this.#heap[0]!
+    this.#detach(slot)
+    this.#putAside(slot, 'taken')
+    return {
+      id: this.#ids.idAt(slot),
+      offset: this.#offsets[slot]!,
+      sizeBytes: this.#sizes[slot]!,
+      dueMs: this.#dueMs[slot]!,
+      slot,
+    }
+  }
+
+  /** The records that were set aside, and then those that are due next. An invalid one has no due time. */
+  first(maxCount: number): { readonly offset: Offset; readonly dueMs: number | undefined }[] {
+    const slots: number[] = []
+    for (const aside of this.#aside) {
+      for (const slot of aside) {
+        if (slots.length === maxCount) break
+        slots.push(slot)
+      }
+    }
+    // The next record is always a child of one that was taken.
+    for (const frontier = this.#queuedCount > 0 ? [0] : []; slots.length < maxCount && frontier.length > 0; ) {
+      const position = frontier.reduce((best, each) =>
+        this.#isBefore(this.#heap[each]!, this.#heap[best]!) ? each : best,
+      )
+      const children = [2 * position + 1, 2 * position + 2].filter((child) => child < this.#queuedCount)
+      frontier.splice(frontier.indexOf(position), 1, ...children)
+      slots.push(this.#heap[position]!)
+    }
+    const invalid = this.#asideFor('invalid')
+    return slots.map((slot) => ({
+      offset: this.#offsets[slot]!,
+      dueMs: invalid.has(slot) ? undefined : this.#dueMs[slot],
+    }))
+  }
+
+  setAside({ slot }: DueRecord, reason: AsideReason): void {
+    this.#detach(slot)
+    this.#putAside(slot, reason)
+  }
+
+  /** Puts at most `maxCount` records back into the queue. */
+  requeue(reason: AsideReason, maxCount: number): void {
+    let count = 0
+    for (const slot of this.#asideFor(reason)) {
+      if (count++ === maxCount) return
+      this.#detach(slot)
+      this.#enqueue(slot)
+    }
+  }
+
+  countOf(reason: AsideReason): number {
+    return this.#asideFor(reason).size
+  }
+
+  /** The due time of the record that was set aside first; Infinity if there is none. */
+  firstDueMsOf(reason: AsideReason): number {
+    const [slot] = this.#asideFor(reason)
+    return slot === undefined ? Number.POSITIVE_INFINITY : this.#dueMs[slot]!
+  }
+
+  #asideFor(reason: AsideReason): Set<number> {
+    return this.#aside[reasons.indexOf(reason)]!
+  }
+
+  #makeRoom(slot: number): void {
+    if (slot === this.#dueMs.length) this.#dueMs = doubled(this.#dueMs)
+    if (slot === this.#offsets.length) this.#offsets = doubled(this.#offsets)
+    if (slot === this.#sizes.length) this.#sizes = doubled(this.#sizes)
+    if (slot === this.#positions.length) this.#positions = doubled(this.#positions)
+    if (slot === this.#heap.length) this.#heap = doubled(this.#heap)
+  }
+
+  #putAside(slot: number, reason: AsideReason): void {
+    this.#positions[slot] = -1 - reasons.indexOf(reason)
+    this.#asideFor(reason).add(slot)
+  }
+
+  #enqueue(slot: number): void {
+    this.#sift(slot, this.#queuedCount++)
+  }
+
+  /** Takes a slot out of the queue or out of its set. */
+  #detach(slot: number): void {
+    const position = this.#positions[slot]!
+    if (position < 0) {
+      this.#aside[-1 - position]!.delete(slot)
+      return
+    }
+    const last = this.#heap[--this.#queuedCount]!
+    if (last !== slot) this.#sift(last, position)
+  }
+
+  /** Moves `slot` up or down from the free position `from` to its place. */
+  #sift(slot: number, from: number): void {
+    const heap = this.#heap
+    let position = from
+    while (position > 0 && this.#isBefore(slot, heap[(position - 1) >> 1]!)) {
+      this.#put(heap[(position - 1) >> 1]!, position)
+      position = (position - 1) >> 1
+    }
+    for (let child = 2 * position + 1; child < this.#queuedCount; child = 2 * position + 1) {
+      if (child + 1 < this.#queuedCount && this.#isBefore(heap[child + 1]!, heap[child]!)) child++
+      if (!this.#isBefore(heap[child]!, slot)) break
+      this.#put(heap[child]!, position)
+      position = child
+    }
+    this.#put(slot, position)
+  }
+
+  #put(slot: number, position: number): void {
+    this.#heap[position] = slot
+    this.#positions[slot] = position
+  }
+
+  #isBefore(left: number, right: number): boolean {
+    const difference = this.#dueMs[left]! - this.#dueMs[right]!
+    return difference < 0 || (difference === 0 && this.#offsets[left]! < this.#offsets[right]!)
+  }
+}

@@ -1,0 +1,43 @@
+import { jobListLimits, scheduleHeaders } from '../../foundation/base/index.ts'
+import { CorruptBatchError, type JobSurvey } from '../../foundation/protocol/index.ts'
+import { headerText } from './due-time.ts'
+import type { PendingRecords } from './pending-records.ts'
+import type { ScheduleLog } from './schedule-log.ts'
+
+/** Values are read whole, and may be large. */
+const recordsPerRead = 20
+
+/** Counts the pending records of a partition, and lists the next ones. */
+export async function surveySchedule(log: ScheduleLog, pending: PendingRecords, maxListed: number): Promise<JobSurvey> {
+  const counts = {
+    waiting: 0,
+    running: 0,
+    scheduled: pending.size,
+    deleted: 0,
+    isExact: true,
+    endOffset: log.settledOffset,
+  }
+  const first = pending.first(maxListed).sort((left, right) => left.offset - right.offset)
+  const listed: JobSurvey['listed'][number][] = []
+  while (first.length > 0) {
+    const part = first.splice(0, recordsPerRead)
+    const contents = await log.recordsAt(Float64Array.from(part, ({ offset }) => offset))
+    for (const { offset, dueMs } of part) {
+      const content = contents.get(offset)
+      if (content === undefined || content instanceof CorruptBatchError) continue
+      const text = (name: string) => headerText(content.headers, name)?.slice(0, jobListLimits.idBytes) ?? null
+      listed.push({
+        state: 'scheduled',
+        offset,
+        id: content.key?.toString('utf8', 0, jobListLimits.idBytes) ?? null,
+        timestamp: dueMs === undefined ? -1 : Math.floor(dueMs),
+        attempts: 0,
+        repeat: text(scheduleHeaders.repeat),
+        zone: text(scheduleHeaders.zone),
+        valueStart: Buffer.from(content.value?.subarray(0, jobListLimits.valueBytes) ?? []),
+        runningMs: -1,
+      })
+    }
+  }
+  return { ...counts, listed }
+}

@@ -1,0 +1,419 @@
+/**
+ * Delivers the records of one partition of a schedule topic when they are due. It runs on that partition's leader, for one
+ * leader epoch.
+ *
+ * The partition's log is the only stored state. A record's key is its id, a later record with that key replaces it, and a
+ * tombstone cancels it. The scheduler reads the log, and keeps only the id, the due time and the offset of each pending record.
+ * It reads the contents again when they are due, so a million pending records fit in memory.
+ *
+ * Say that a reminder is due at 9:00. Sending it to the target topic and then writing its tombstone would deliver it twice if
+ * the broker died in between. The other order would lose it. So both go into one transaction (`delivery-round.ts`). All leaders
+ * of the partition use the same transactional id, so a new leader fences the old one, and aborts what that one has left open.
+ * It delivers nothing until it has read every committed record, because a cancellation may be among them.
+ *
+ * One record must not hold up the others. A record that the target refuses, or whose target partition cannot be written, is set
+ * aside in memory. It is tried again when the metadata or the settings change, and a refused one also once a minute.
+ *
+ * A record that repeats is followed by its next occurrence, and not by a tombstone. If the wall clock is set back, the
+ * scheduler reads its log again, to correct the due times that the wrong clock has made.
+ *
+ * One loop does all the work, so no two steps overlap. Timers and new records only wake it.
+ */
+import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../../foundation/base/index.ts'
+import { scheduleTransactionalId, type TopicConfig } from '../../foundation/config/index.ts'
+import type { Repeats } from '../../foundation/cron/index.ts'
+import {
+  clockToleranceMs,
+  type HeapAccount,
+  type Pacer,
+  pause,
+  type Timer,
+  trustedNow,
+} from '../../foundation/platform/index.ts'
+import type { JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
+import type { Logger } from '../../foundation/telemetry/index.ts'
+import type { Partition } from '../replication/index.ts'
+import { sizeOf } from './batches.ts'
+import { Declarations } from './declarations.ts'
+import { DeliveryProducer } from './delivery-producer.ts'
+import { DeliveryRound } from './delivery-round.ts'
+import { correctedDueMs, dueTimeOf, isDeclaredJob } from './due-time.ts'
+import { type AsideReason, type DueRecord, PendingRecords, pendingRecordBytes } from './pending-records.ts'
+import type { ScheduleOptions } from './ports.ts'
+import { probeScheduler, type SchedulerStatus } from './probe.ts'
+import type { Capacity } from './record-check.ts'
+import { ScheduleLog } from './schedule-log.ts'
+import { surveySchedule } from './schedule-survey.ts'
+import { type Target, targetOf } from './target.ts'
+
+interface SchedulerOptions extends ScheduleOptions {
+  readonly repeats: Repeats
+  readonly pace: Pacer
+}
+
+/** The limits of one transaction. Its tombstones are appended in one turn. */
+const maxRoundRecords = 4000
+const maxRoundBytes = 2 * 1024 * 1024
+/** Records that are due together may lie all over the log. So those of several transactions are read in one pass. */
+const roundsPerRead = 10
+/** The former leader's time to commit its transaction, before this one aborts it. */
+const handoverMs = 250
+const maxBackoffMs = 2000
+/** A timer does not notice that the wall clock was set, so the scheduler also looks at it this often. */
+const clockCheckMs = 10_000
+/** Interval of the checks while a record is due only by a clock that may be wrong. */
+const untrustedClockCheckMs = 250
+/** Refused records are tried again this often, since their schema may have been registered. */
+const refusedRetryMs = 60_000
+/** Records behind an open transaction may all be new ids. So many of them do not count towards the limit. */
+const maxUncountedRecords = 100_000
+
+export class Scheduler {
+  readonly replica: Partition
+  readonly #options: SchedulerOptions
+  readonly #logger: Logger
+  readonly #warnings: RepeatedLines
+  #log: ScheduleLog
+  #pending = new PendingRecords()
+  #declarations = new Declarations()
+  readonly #account: HeapAccount
+  readonly #producer: DeliveryProducer
+  readonly #watcher = { onChanged: () => this.#wake() }
+  readonly #removeMetrics: () => void
+  readonly #takeover: Promise<void>
+  /** The records that were set aside for these reasons get another try in the next step. */
+  readonly #retries = new Set<AsideReason>()
+  /** The settings of both topics, as of `#configsImage`. */
+  #configs: { readonly own: TopicConfig; readonly target: TopicConfig } | undefined
+  #configsImage: object | undefined
+  #timers: Timer[] = []
+  #refusedTimer: Timer | undefined
+  /** The wall time minus the monotonic time, as of the last step. It changes only when the clock is set. */
+  #clockOffsetMs = Number.NaN
+  /** True if the due time of a record was computed again because its append lies in the future. */
+  #hasCorrected = false
+  #isLoaded = false
+  #isWoken = false
+  #isRunning = false
+  #isStopped = false
+  #isBlocked = false
+  /** Steps that have failed in a row. */
+  #failures = 0
+  #deliveredCount = 0
+
+  constructor(replica: Partition, options: SchedulerOptions) {
+    const { platform, logger, metrics, pace } = options
+    const { topic, partition } = replica
+    this.replica = replica
+    this.#options = options
+    this.#logger = logger.child({ topic, partition })
+    this.#account = options.heap.openOutside('schedules')
+    this.#warnings = new RepeatedLines(platform.clock)
+    this.#log = new ScheduleLog(replica, platform.offload, pace)
+    const transactionalId = scheduleTransactionalId(replica.log.topicId, partition)
+    this.#producer = new DeliveryProducer(transactionalId, options, () => this.isActive)
+    this.#removeMetrics = probeScheduler(metrics, replica, () => this.#status())
+    replica.watch('committed', this.#watcher)
+    this.#takeover = this.#takeOver()
+    this.#wake()
+  }
+
+  get isActive(): boolean {
+    return !this.#isStopped && this.#log.isLed
+  }
+
+  /** Undefined while the partition loads, since new ids cannot be told from pending ones then. */
+  get capacity(): Capacity | undefined {
+    const maxPending = this.#settings.own.schedule?.maxPending
+    if (!this.#isLoaded || maxPending === undefined) return undefined
+    const unread = this.replica.log.logEndOffset - this.#log.settledOffset
+    const room = Math.max(0, maxPending - this.#pending.size - Math.max(0, unread - maxUncountedRecords))
+    return { maxPending, room, has: (key) => this.#pending.has(key) }
+  }
+
+  /** Undefined if the scheduler has not read its log within a second, or cannot. */
+  async survey(maxListed: number): Promise<JobSurvey | undefined> {
+    const { lastStableOffset } = this.replica
+    for (let tries = 0; !this.#isLoaded || this.#log.settledOffset < lastStableOffset; tries++) {
+      if (tries === 100 || !this.isActive) return undefined
+      await pause(this.#options.platform.timers, 10)
+    }
+    return await surveySchedule(this.#log, this.#pending, maxListed).catch((error: unknown) =>
+      error instanceof RookeryError ? undefined : Promise.reject(error),
+    )
+  }
+
+  onMetadata(): void {
+    this.#retries.add('unavailable')
+    this.#wake()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancelTimers()
+    this.#refusedTimer?.cancel()
+    this.replica.unwatch('committed', this.#watcher)
+    this.#removeMetrics()
+    this.#account.close()
+  }
+
+  /** Ends the former leader's transaction while the log loads: it holds back the consumers of the target. */
+  async #takeOver(): Promise<void> {
+    if (!this.replica.log.hasOpenTransactions) return
+    await pause(this.#options.platform.timers, handoverMs)
+    // The first step tries again, and reports the failure.
+    await this.#producer.open().catch(() => undefined)
+  }
+
+  #wake(): void {
+    this.#isWoken = true
+    if (this.#isRunning || this.#isStopped) return
+    this.#isRunning = true
+    const work = this.#run()
+    this.#options.onWork?.(work)
+  }
+
+  async #run(): Promise<void> {
+    const { platform, pace } = this.#options
+    this.#cancelTimers()
+    let waitsForTime = false
+    while (this.#isWoken) {
+      await pace.nextTurn()
+      if (!this.isActive) break
+      this.#isWoken = false
+      try {
+        waitsForTime = await this.#step()
+        this.#failures = 0
+      } catch (error) {
+        this.#onFailure(error)
+        // The first failure is mostly an expired or fenced producer, which the next step replaces.
+        if (this.#failures > 1) await pause(platform.timers, Math.min(10 * 2 ** this.#failures, maxBackoffMs))
+        this.#isWoken = true
+      }
+    }
+    this.#isRunning = false
+    if (waitsForTime && this.isActive) this.#sleep()
+  }
+
+  /** Resolves with false if only a change of the log or of the metadata can bring work. */
+  async #step(): Promise<boolean> {
+    this.#reloadIfClockWasSet()
+    if (!(await this.#catchUp())) return false
+    await this.#takeover
+    const nowMs = this.#options.ruleTime.clock.now()
+    if (this.replica.hasEnoughInSync)
+      await this.#declarations.writeTimes(this.#log, this.#pending, this.#settings.own, nowMs)
+    const target = this.#findTarget()
+    if (typeof target === 'string') this.#block(target)
+    // Also when nothing can be delivered: an earlier transaction may be open.
+    await this.#producer.open()
+    if (typeof target === 'string') return false
+    if (target !== undefined) await this.#deliverDue()
+    if (this.#isBlocked) this.#logger.info({}, 'scheduled records can be delivered again')
+    this.#isBlocked = false
+    return target !== undefined
+  }
+
+  /** The corrections are only in memory. So if the step back was the mistake, the step that undoes it undoes them too. */
+  #reloadIfClockWasSet(): void {
+    const { ruleTime, platform, pace } = this.#options
+    const offsetMs = ruleTime.clock.now() - ruleTime.clock.monotonic()
+    const stepMs = offsetMs - this.#clockOffsetMs
+    this.#clockOffsetMs = offsetMs
+    if (!(stepMs < -clockToleranceMs || (stepMs > clockToleranceMs && this.#hasCorrected))) return
+    this.#logger.info({ stepMs: Math.round(stepMs) }, 'the clock was set: computing due times again')
+    this.#log = new ScheduleLog(this.replica, platform.offload, pace)
+    this.#pending = new PendingRecords()
+    this.#declarations = new Declarations()
+    this.#hasCorrected = false
+    this.#isLoaded = false
+  }
+
+  /** Reads the new records. Resolves with false while a new leader may lack some that were committed. */
+  async #catchUp(): Promise<boolean> {
+    const { isEndKnown } = this.replica
+    const { settledOffset } = this.#log
+    // The read ends at the present end, so none of its records is appended after this time.
+    const nowMs = this.#options.ruleTime.clock.now()
+    await this.#log.readSettled((key, record) => this.#apply(key, record, nowMs))
+    this.#account.set(this.#pending.size * pendingRecordBytes)
+    if (this.#log.settledOffset > settledOffset) this.#retries.add('unsettled')
+    if (isEndKnown && !this.#isLoaded) this.#logger.info({ pending: this.#pending.size }, 'schedule loaded')
+    this.#isLoaded ||= isEndKnown
+    return this.#isLoaded
+  }
+
+  #apply(key: Buffer, record: KafkaRecord, nowMs: number): void {
+    if (record.value === null) {
+      this.#pending.delete(key)
+      this.#declarations.onRecord(key, undefined)
+      return
+    }
+    const { repeats } = this.#options
+    const due = dueTimeOf(record, repeats)
+    const correctedMs = due.ok ? correctedDueMs(record, due.ms, nowMs, repeats) : undefined
+    this.#hasCorrected ||= correctedMs !== undefined
+    // A service that declares its job again must not drop an occurrence that is due, and not delivered yet.
+    const isDeclared = isDeclaredJob(record)
+    const earlierMs = isDeclared ? this.#pending.dueMsOf(key) : undefined
+    const overdueMs = earlierMs !== undefined && earlierMs <= record.timestamp ? earlierMs : undefined
+    this.#pending.set(key, record.offset, due.ok ? (correctedMs ?? overdueMs ?? due.ms) : undefined, sizeOf(record))
+    // A correction for a wrong clock stays in memory.
+    const isDated = isDeclared && due.ok && correctedMs === undefined
+    const declaration = isDated && {
+      offset: record.offset,
+      dueMs: overdueMs ?? due.ms,
+      isOverdue: overdueMs !== undefined,
+    }
+    this.#declarations.onRecord(key, declaration || undefined)
+    if (!due.ok) this.#reportRecord(record.offset, due.error)
+  }
+
+  /** Undefined while paused. A string is the reason why nothing can be delivered. */
+  #findTarget(): Target | string | undefined {
+    const { own, target } = this.#settings
+    if (own.schedule === undefined || own.schedule.isPaused) return undefined
+    if (!this.replica.hasEnoughInSync) return 'The schedule topic has too few in-sync replicas'
+    return targetOf(own.schedule.target, this.#options.image(), target)
+  }
+
+  async #deliverDue(): Promise<void> {
+    for (const reason of this.#retries) {
+      this.#retries.delete(reason)
+      await this.#requeue(reason)
+    }
+    const rounds = await this.#takeRounds()
+    if (rounds.length === 0) return
+    try {
+      const offsets = Float64Array.from(rounds.flatMap((due) => due.map(({ offset }) => offset)))
+      const contents = await this.#log.recordsAt(offsets.sort())
+      for (const due of rounds) {
+        const target = this.#findTarget()
+        if (typeof target !== 'object') break
+        this.#deliveredCount += await this.#round(target).run(due, contents)
+      }
+    } finally {
+      // If a failed transaction did commit, its tombstones are in the log, and the next round finds them.
+      await this.#requeue('taken')
+      this.#isWoken = true
+    }
+  }
+
+  async #takeRounds(): Promise<DueRecord[][]> {
+    const { ruleTime, pace } = this.#options
+    const nowMs = trustedNow(ruleTime.clock, 'delivery')
+    const rounds: DueRecord[][] = []
+    while (rounds.length < roundsPerRead && this.#pending.nextDueMs <= nowMs) {
+      const round: DueRecord[] = []
+      for (let sizeBytes = 0; round.length < maxRoundRecords && sizeBytes < maxRoundBytes; ) {
+        const due = this.#pending.takeDue(nowMs)
+        if (due === undefined) break
+        round.push(due)
+        sizeBytes += due.sizeBytes
+        if (pace.isSpent) await pace.nextTurn()
+      }
+      rounds.push(round)
+    }
+    return rounds
+  }
+
+  async #requeue(reason: AsideReason): Promise<void> {
+    const { pace } = this.#options
+    while (this.#pending.countOf(reason) > 0) {
+      this.#pending.requeue(reason, maxRoundRecords)
+      if (pace.isSpent) await pace.nextTurn()
+    }
+  }
+
+  #round(target: Target): DeliveryRound {
+    return new DeliveryRound({
+      ...this.#options,
+      replica: this.replica,
+      log: this.#log,
+      pending: this.#pending,
+      producer: this.#producer,
+      target,
+      config: this.#settings.own,
+      nowMs: this.#options.ruleTime.clock.now(),
+      isWanted: () => {
+        const { schedule } = this.#settings.own
+        return !this.#isStopped && schedule?.target === target.topic && !schedule.isPaused
+      },
+      onRefused: (record, reason) => this.#refuse(record, reason),
+    })
+  }
+
+  #refuse(record: DueRecord, reason: string): void {
+    this.#pending.setAside(record, 'refused')
+    this.#reportRecord(record.offset, reason)
+    if (this.#isStopped) return
+    this.#refusedTimer ??= this.#options.platform.timers.set(refusedRetryMs, () => {
+      this.#refusedTimer = undefined
+      this.#retries.add('refused')
+      this.#wake()
+    })
+  }
+
+  /** Resolving the settings of a topic parses them all, so they are kept until any setting changes. */
+  get #settings(): { readonly own: TopicConfig; readonly target: TopicConfig } {
+    const { image, topicConfig } = this.#options
+    if (this.#configs === undefined || this.#configsImage !== image().configs) {
+      const own = topicConfig(this.replica.topic)
+      this.#configs = { own, target: topicConfig(own.schedule?.target ?? '') }
+      this.#configsImage = image().configs
+      this.#retries.add('refused')
+    }
+    return this.#configs
+  }
+
+  #sleep(): void {
+    const { ruleTime, platform } = this.#options
+    const { nextDueMs } = this.#pending
+    const clockWaitMs = Math.min(untrustedClockCheckMs, nextDueMs - trustedNow(ruleTime.clock, 'delivery'))
+    const delayMs = Math.max(0, clockWaitMs, nextDueMs - ruleTime.clock.now())
+    if (delayMs === Number.POSITIVE_INFINITY) return
+    const wake = () => this.#wake()
+    this.#timers.push(ruleTime.timers.set(Math.min(delayMs, maxTimerMs), wake))
+    if (delayMs > clockCheckMs) this.#timers.push(platform.timers.set(clockCheckMs, wake))
+  }
+
+  #cancelTimers(): void {
+    for (const timer of this.#timers) timer.cancel()
+    this.#timers = []
+  }
+
+  #onFailure(error: unknown): void {
+    this.#failures++
+    if (!this.isActive) return
+    if (error instanceof RookeryError) {
+      if (this.#failures > 1) this.#block(error.message)
+      return
+    }
+    this.#isBlocked = true
+    if (this.#warnings.admits(messageOf(error))) this.#logger.error({ error }, 'scheduler failed')
+  }
+
+  #block(reason: string): void {
+    this.#isBlocked = true
+    if (this.#warnings.admits(reason)) this.#logger.warn({ reason }, 'scheduled records cannot be delivered')
+  }
+
+  #reportRecord(offset: number, reason: string): void {
+    if (this.#warnings.admits('record')) this.#logger.warn({ offset, reason }, 'scheduled record cannot be delivered')
+  }
+
+  #status(): SchedulerStatus {
+    const pending = this.#pending
+    const waiting = (['taken', 'unsettled', 'unavailable'] as const).map((reason) => pending.firstDueMsOf(reason))
+    // A partition that loads has records whose tombstones are still to come.
+    const oldestDueMs = this.#isLoaded ? Math.min(pending.nextDueMs, ...waiting) : Number.POSITIVE_INFINITY
+    return {
+      pending: pending.size,
+      undeliverable: pending.countOf('refused') + pending.countOf('invalid'),
+      latenessMs: Math.max(0, this.#options.ruleTime.clock.now() - oldestDueMs),
+      delivered: this.#deliveredCount,
+      blocked: Number(this.#isBlocked),
+      paused: Number(this.#settings.own.schedule?.isPaused === true),
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import { partitionName } from '../../foundation/base/index.ts'
+import { Repeats } from '../../foundation/cron/index.ts'
+import { type HeapClient, Pacer } from '../../foundation/platform/index.ts'
+import type { JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
+import type { Refused } from '../../storage/log/index.ts'
+import type { Partition, ReplicaManager } from '../replication/index.ts'
+import type { ScheduleOptions } from './ports.ts'
+import { type Capacity, refusalOfRecords } from './record-check.ts'
+import { Scheduler } from './scheduler.ts'
+
+const unlimited: Capacity = { maxPending: Number.POSITIVE_INFINITY, room: Number.POSITIVE_INFINITY, has: () => false }
+
+/** The schedulers of one thread. */
+export class Schedules {
+  readonly #options: ScheduleOptions
+  readonly #replicas: Pick<ReplicaManager, 'hosted'>
+  readonly #pacer: Pacer
+  readonly #repeats = new Repeats()
+  /** By partition name. */
+  readonly #schedulers = new Map<string, Scheduler>()
+  #isStopped = false
+
+  constructor(options: ScheduleOptions, replicas: Pick<ReplicaManager, 'hosted'>) {
+    this.#options = options
+    this.#replicas = replicas
+    this.#pacer = new Pacer(options.platform)
+  }
+
+  /** Starts or stops the scheduler of a partition, as its role and its settings demand now. */
+  update(topic: string, partition: number): void {
+    const name = partitionName(topic, partition)
+    const replica = this.#scheduledReplica(topic, partition)
+    const running = this.#schedulers.get(name)
+    if (running?.replica === replica && running?.isActive) return
+    running?.stop()
+    this.#schedulers.delete(name)
+    if (replica === undefined) return
+    this.#schedulers.set(name, new Scheduler(replica, { ...this.#options, repeats: this.#repeats, pace: this.#pacer }))
+  }
+
+  /** Call after each change of the metadata. */
+  onMetadata(): void {
+    for (const scheduler of [...this.#schedulers.values()]) {
+      this.update(scheduler.replica.topic, scheduler.replica.partition)
+      scheduler.onMetadata()
+    }
+  }
+
+  /** See `ScheduleCheck`. */
+  check(
+    topic: string,
+    partition: number,
+    records: Iterable<KafkaRecord>,
+    client?: HeapClient,
+  ): Promise<Refused | undefined> {
+    const capacity = this.#schedulers.get(partitionName(topic, partition))?.capacity ?? unlimited
+    this.#pacer.beginStretch()
+    return refusalOfRecords(records, {
+      repeats: this.#repeats,
+      pace: this.#pacer,
+      capacity,
+      heap: this.#options.heap,
+      client,
+    })
+  }
+
+  async survey(topic: string, partition: number, maxListed: number): Promise<JobSurvey | undefined> {
+    return await this.#schedulers.get(partitionName(topic, partition))?.survey(maxListed)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const scheduler of this.#schedulers.values()) scheduler.stop()
+    this.#schedulers.clear()
+  }
+
+  /** The source of a mirror delivers its records, so the copy must not. */
+  #scheduledReplica(topic: string, partition: number): Partition | undefined {
+    const hosted = this.#replicas.hosted(topic, partition)
+    if (this.#isStopped || hosted?.config.schedule === undefined || hosted.config.mirror !== undefined) return undefined
+    return hosted.partition?.isLeader ? hosted.partition : undefined
+  }
+}

@@ -1,0 +1,235 @@
+import { partitionName, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
+import { nextTurn } from '../../../foundation/platform/index.ts'
+import { apis } from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { expectNoError } from '../errors.ts'
+import { latest, probeOffsets } from '../offsets.ts'
+import { allPartitionsOf, type GroupListing, listGroups, listingOf } from './groups.ts'
+import { askShareOffsets } from './share-offsets.ts'
+
+export interface GroupLag extends GroupListing {
+  /** Topics with committed offsets. */
+  readonly topics: readonly string[]
+  /** The sum over all partitions. Null if nothing is committed, or a partition's end is unknown. */
+  readonly lag: number | null
+  /** As in `GroupDescription`. Above 0, the lag is a lower bound. */
+  readonly uncommittedPartitions: number
+}
+
+/** A coordinator in this process. Reading its memory is much cheaper than asking it. */
+export interface LocalCoordinator {
+  readonly id: number
+  readonly groups: Iterable<{
+    readonly groupId: string
+    readonly offsets: {
+      readonly byTopic: ReadonlyMap<
+        string,
+        Iterable<readonly [number, { readonly offset: number }]> & { readonly size: number }
+      >
+    }
+  }>
+}
+
+const offsetsPerTurn = 3000
+/** Keeps each request short for the broker. */
+const groupsPerRequest = 200
+
+/** Like `listGroups`, but a broker that fails is reported instead of waited for. */
+export async function surveyGroups(cluster: Cluster): Promise<{ groups: GroupListing[]; problems: string[] }> {
+  const groups = new Map<string, GroupListing>()
+  const problems: string[] = []
+  const ask = async (coordinatorId: number) => {
+    try {
+      const answer = await (await cluster.watched(coordinatorId)).call(apis.ListGroups, {})
+      expectNoError('Groups', answer.errorCode)
+      for (const group of answer.groups) groups.set(group.groupId, listingOf(group, coordinatorId))
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      problems.push(`The groups of broker ${coordinatorId} are missing: ${error.message}`)
+    }
+  }
+  await Promise.all((await cluster.refresh([])).brokers.map(({ nodeId }) => ask(nodeId)))
+  return { groups: [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1)), problems }
+}
+
+/** Lists the groups of all brokers with their lag, which is null on brokers older than Kafka 3.0. */
+export async function listGroupLags(cluster: Cluster): Promise<GroupLag[]> {
+  const groups = await listGroups(cluster)
+  const canBatch = (await cluster.brokers()).every(({ served }) => (served.get(apis.OffsetFetch.key)?.max ?? 0) >= 8)
+  if (canBatch) return await groupLags(cluster, groups)
+  return groups.map((group) => ({ ...group, topics: [], lag: null, uncommittedPartitions: 0 }))
+}
+
+/**
+ * The lag of many groups, in their order and with few requests. Needs brokers of Kafka 3.0 or later (KIP-709).
+ *
+ * The ends are asked for last, so that no lag is understated. With `onlyTopic`, the commits in other topics are ignored.
+ * `onLag` gets each partition in which a consumer group is behind, or past the end.
+ */
+export async function groupLags(
+  cluster: Cluster,
+  groups: readonly GroupListing[],
+  local?: LocalCoordinator,
+  onlyTopic?: string,
+  onLag?: (groupId: string, topicPartition: TopicPartition, committedOffset: number, endOffset: number) => void,
+): Promise<GroupLag[]> {
+  const commits = new Commits(onlyTopic)
+  const rows = groups.map(
+    ({ groupId, state, protocolType, coordinatorId, type }): Row => ({
+      groupId,
+      state,
+      protocolType,
+      coordinatorId,
+      type,
+      topics: [],
+      lag: null,
+      uncommittedPartitions: 0,
+    }),
+  )
+  const byCoordinator = Map.groupBy(
+    rows.filter(({ type }) => type !== 'share'),
+    (row) => row.coordinatorId,
+  )
+  await Promise.all(
+    [...byCoordinator].map(([id, own]) =>
+      id === local?.id ? readCommits(cluster, local, own, commits) : fetchCommits(cluster, id, own, commits),
+    ),
+  )
+  const topicPartitions = await allPartitionsOf(cluster, commits.partitions)
+  const ends = await probeOffsets(cluster, topicPartitions, latest)
+  const hasRecords = (topicPartition: TopicPartition) => (ends.get(partitionName(topicPartition)) ?? 0) !== 0
+  const withRecords = Map.groupBy(topicPartitions.filter(hasRecords), ({ topic }) => topic)
+  for (const row of rows) {
+    for (const topic of row.topics) row.uncommittedPartitions += withRecords.get(topic)?.length ?? 0
+  }
+  for (const partition of commits.partitions) {
+    const end = ends.get(partitionName(partition))
+    const isCounted = hasRecords(partition)
+    partition.rows.forEach((row, index) => {
+      if (isCounted) row.uncommittedPartitions--
+      const offset = partition.offsets[index]!
+      if (typeof end === 'number' && end !== offset) onLag?.(row.groupId, partition, offset, end)
+      row.lag = row.lag === null || typeof end !== 'number' ? null : row.lag + Math.max(0, end - offset)
+    })
+  }
+  const ofShares = Map.groupBy(
+    rows.filter(({ type }) => type === 'share'),
+    (row) => row.coordinatorId,
+  )
+  await Promise.all([...ofShares].map(([id, own]) => fetchShareLags(cluster, id, own, onlyTopic)))
+  return rows
+}
+
+/** Only the brokers know how many records after a share group's start offset are finished. */
+async function fetchShareLags(
+  cluster: Cluster,
+  coordinatorId: number,
+  rows: readonly Row[],
+  onlyTopic: string | undefined,
+): Promise<void> {
+  const connection = await cluster.watched(coordinatorId)
+  if (!connection.serves(apis.DescribeShareGroupOffsets)) return
+  for (let start = 0; start < rows.length; start += groupsPerRequest) {
+    const byId = new Map(rows.slice(start, start + groupsPerRequest).map((row) => [row.groupId, row]))
+    for (const { groupId, offsets } of await askShareOffsets(connection, [...byId.keys()])) {
+      const row = byId.get(groupId)
+      if (row === undefined) continue
+      row.topics = [...new Set(offsets.map(({ topic }) => topic))].sort()
+      const counted = offsets.filter(({ topic }) => onlyTopic === undefined || topic === onlyTopic)
+      const lags = counted.flatMap(({ lag }) => lag ?? [])
+      if (lags.length === 0 || counted.some(({ errorCode }) => errorCode !== 0)) continue
+      row.lag = lags.reduce((sum, lag) => sum + lag)
+      row.uncommittedPartitions = counted.length - lags.length
+    }
+  }
+}
+
+/** A `GroupLag` while it is summed up. */
+interface Row extends GroupListing {
+  topics: readonly string[]
+  lag: number | null
+  uncommittedPartitions: number
+}
+
+async function fetchCommits(
+  cluster: Cluster,
+  coordinatorId: number,
+  rows: readonly Row[],
+  commits: Commits,
+): Promise<void> {
+  const connection = await cluster.watched(coordinatorId)
+  for (let start = 0; start < rows.length; start += groupsPerRequest) {
+    const asked = rows.slice(start, start + groupsPerRequest)
+    const groups = asked.map(({ groupId }) => ({ groupId, topics: null }))
+    const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups, mayBeStale: true })
+    const byId = new Map(asked.map((row) => [row.groupId, row]))
+    for (const { groupId, topics } of answer.groups) {
+      const row = byId.get(groupId)
+      if (row === undefined) continue
+      row.topics = topics.map(({ name }) => name).sort()
+      for (const { name, partitions } of topics) {
+        for (const { partitionIndex, committedOffset } of partitions) {
+          commits.add(name, partitionIndex, row, committedOffset)
+        }
+      }
+    }
+  }
+}
+
+async function readCommits(
+  { platform }: Cluster,
+  { groups }: LocalCoordinator,
+  rows: readonly Row[],
+  commits: Commits,
+): Promise<void> {
+  const byId = new Map<string, Row>()
+  for (const row of rows) byId.set(row.groupId, row)
+  let readInTurn = 0
+  for (const { groupId, offsets } of groups) {
+    const row = byId.get(groupId)
+    if (row === undefined) continue
+    row.topics = [...offsets.byTopic.keys()].sort()
+    for (const [topic, partitions] of offsets.byTopic) {
+      for (const [partition, { offset }] of partitions) commits.add(topic, partition, row, offset)
+      readInTurn += partitions.size
+    }
+    if (readInTurn < offsetsPerTurn) continue
+    readInTurn = 0
+    await nextTurn(platform.timers)
+  }
+}
+
+/** The groups that read a partition, and at the same index the offset of each. */
+interface PartitionCommits extends TopicPartition {
+  readonly rows: Row[]
+  readonly offsets: number[]
+}
+
+/** Committed offsets by partition. An object and a name for each offset would cost more than fetching it. */
+class Commits {
+  readonly partitions: PartitionCommits[] = []
+  readonly #byTopic = new Map<string, PartitionCommits[]>()
+  readonly #onlyTopic: string | undefined
+
+  constructor(onlyTopic: string | undefined) {
+    this.#onlyTopic = onlyTopic
+  }
+
+  add(topic: string, partition: number, row: Row, offset: number): void {
+    if (offset < 0 || (this.#onlyTopic !== undefined && topic !== this.#onlyTopic)) return
+    row.lag = 0
+    let byNumber = this.#byTopic.get(topic)
+    if (byNumber === undefined) {
+      byNumber = []
+      this.#byTopic.set(topic, byNumber)
+    }
+    let commits = byNumber[partition]
+    if (commits === undefined) {
+      commits = { topic, partition, rows: [], offsets: [] }
+      byNumber[partition] = commits
+      this.partitions.push(commits)
+    }
+    commits.rows.push(row)
+    commits.offsets.push(offset)
+  }
+}

@@ -1,0 +1,90 @@
+import {
+  jobListLimits,
+  scheduleHeaders,
+  scheduleSuffix,
+  type TopicPartition,
+  UsageError,
+} from '../../../foundation/base/index.ts'
+import {
+  apis,
+  buildBatch,
+  ErrorCode,
+  jobOutcomes,
+  withHeaders,
+  withoutHeaders,
+} from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { appendIfEndsAt } from '../conditional-append.ts'
+import type { FetchedRecord } from '../consumer/batches.ts'
+import { expectNoError } from '../errors.ts'
+import { askLeaders } from './job-surveys.ts'
+import { readRanges } from './queue-records.ts'
+import { fetchShareOffsets } from './share-offsets.ts'
+
+/** `resume` makes a scheduled job due now. */
+type JobChange = 'cancel' | 'resume'
+
+interface Position extends TopicPartition {
+  readonly offset: number
+}
+
+/** Each append of a producer to the schedule topic costs a try. */
+const maxTries = 50
+
+/** Changes the job with the name of an `OpenJob`. Throws `UsageError` if it has begun or ended meanwhile. */
+export async function changeJob(cluster: Cluster, groupId: string, name: string, change: JobChange): Promise<void> {
+  const [, topic, partition, offset] = /^(.+)-(\d{1,9})@(\d{1,15})$/.exec(name) ?? []
+  if (topic === undefined) throw new UsageError(`${name}: expected the position of a job, such as emails-0@17`)
+  const position = { topic, partition: Number(partition), offset: Number(offset) }
+  const topics = (await fetchShareOffsets(cluster, groupId)).map((each) => each.topic)
+  const isTarget = topics.includes(topic)
+  if (!isTarget && !topics.some((each) => each + scheduleSuffix === topic)) {
+    throw new UsageError(`Group ${groupId} does not read ${topic}`)
+  }
+  const hasChanged = await (isTarget ? acknowledge : reschedule)(cluster, groupId, position, change)
+  if (!hasChanged) throw new UsageError(`Job ${name} has begun, ended or been replaced meanwhile`)
+}
+
+/** Opens a share session that fetches nothing, and closes it with the outcome. */
+async function acknowledge(cluster: Cluster, groupId: string, position: Position, change: JobChange): Promise<boolean> {
+  const { topic, partition: partitionIndex, offset } = position
+  const { topicId } = (await cluster.refresh([topic])).topics[0]!
+  const leader = await cluster.leaderOf(topic, partitionIndex)
+  const member = { groupId, memberId: cluster.platform.random.uuid() }
+  const nothing = { maxWaitMs: 0, minBytes: 0, maxRecords: 0, batchSize: 0, topics: [], forgottenTopicsData: [] }
+  const opened = await leader.call(apis.ShareFetch, { ...member, shareSessionEpoch: 0, ...nothing })
+  expectNoError(`Group ${groupId}`, opened.errorCode, opened.errorMessage)
+  const { id: outcome, type } = jobOutcomes[change]
+  const batch = { firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type], job: { outcome, delayMs: 0 } }
+  const topics = [{ topicId, partitions: [{ partitionIndex, acknowledgementBatches: [batch] }] }]
+  const response = await leader.call(apis.ShareAcknowledge, { ...member, shareSessionEpoch: -1, topics })
+  const { errorCode, errorMessage } = response.responses[0]?.partitions[0] ?? response
+  if (errorCode === ErrorCode.INVALID_RECORD_STATE) return false
+  expectNoError(`Job at offset ${offset} of ${topic}`, errorCode, errorMessage)
+  return true
+}
+
+/** Appends only while the job is pending. A plain append could bring back a job that has just been delivered. */
+async function reschedule(cluster: Cluster, groupId: string, position: Position, change: JobChange): Promise<boolean> {
+  const { topic, partition, offset } = position
+  const read = async (nextOffset: number, endOffset: number) => {
+    const records: FetchedRecord[] = []
+    await readRanges(cluster, [{ topic, partition, nextOffset, endOffset }], (each) => records.push(each))
+    return records
+  }
+  const survey = (await askLeaders(cluster, groupId, [position], jobListLimits.jobs))[0]?.jobs
+  if (!survey) throw new UsageError(`The leader of ${topic} does not list its jobs. It may be loading, or older`)
+  const [record] = survey.listed.some((job) => job.offset === offset) ? await read(offset, offset + 1) : []
+  if (record === undefined) return false
+  const { at, after } = scheduleHeaders
+  const headers = withHeaders(withoutHeaders(record.headers, [at, after]), [{ key: after, value: Buffer.from('0') }])
+  const content = change === 'cancel' ? { value: null } : { value: record.value, headers }
+  const batch = buildBatch({ records: [{ timestamp: cluster.platform.clock.now(), key: record.key, ...content }] })
+  for (let tries = 0, { endOffset } = survey; tries < maxTries; tries++) {
+    const appended = await appendIfEndsAt(cluster, position, endOffset, batch)
+    if (appended.ok) return true
+    if ((await read(endOffset, appended.logEndOffset)).some(({ key }) => key?.equals(record.key!))) return false
+    endOffset = appended.logEndOffset
+  }
+  throw new UsageError(`${topic} changes too often for this. Try again, or cancel the job by its id`)
+}

@@ -1,0 +1,76 @@
+import { partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
+import { apis, type JobSurvey } from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { groupByLeader } from '../offsets.ts'
+import { type OpenJob, previewOf } from './queue-records.ts'
+
+/** The work of a share group since the leaders of its partitions took over. */
+export interface JobProgress {
+  readonly done: number
+  /** With or without a dead letter. */
+  readonly failed: number
+  /** The age of the oldest lock; 0 if no job is running. */
+  readonly longestLockMs: number
+}
+
+interface LeaderAnswer extends TopicPartition {
+  /** Null if the broker does not tell it, as Kafka doesn't. */
+  readonly acquired: number | null
+  /** Null also if the user may not read the topic, or the group has not read the partition. */
+  readonly jobs: JobSurvey | null
+  /** Null on Kafka, and before Rookery 0.6. */
+  readonly progress: JobProgress | null
+}
+
+/** Asks the leaders of some partitions of one topic for their jobs. Only they know the locks and the pending ids. */
+export async function askLeaders(
+  cluster: Cluster,
+  groupId: string,
+  partitions: readonly TopicPartition[],
+  maxListedJobs: number,
+): Promise<LeaderAnswer[]> {
+  const answers: LeaderAnswer[] = []
+  for (const [leaderId, led] of await groupByLeader(cluster, partitions)) {
+    const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]
+    const leader = await cluster.whileListed(leaderId)
+    const request = { groups: [{ groupId, topics }], asksLeader: true, maxListedJobs }
+    const answered = (await leader.call(apis.DescribeShareGroupOffsets, request)).groups[0]?.topics[0]?.partitions ?? []
+    for (const { topic, partition } of led) {
+      const answer = answered.find((each) => each.partitionIndex === partition)
+      const { acquired = -1, jobs = null, progress = null } = answer ?? {}
+      answers.push({ topic, partition, acquired: acquired < 0 ? null : acquired, jobs, progress })
+    }
+  }
+  return answers
+}
+
+/** Null unless every leader has told its part. */
+export function progressOf(answers: readonly LeaderAnswer[]): JobProgress | null {
+  const sum = { done: 0, failed: 0, longestLockMs: 0 }
+  for (const { progress } of answers) {
+    if (progress === null) return null
+    sum.done += progress.done
+    sum.failed += progress.failed
+    sum.longestLockMs = Math.max(sum.longestLockMs, progress.longestLockMs)
+  }
+  return answers.length === 0 ? null : sum
+}
+
+/** The listed jobs of one state. `target` is the topic that they run in. */
+export function listedJobs(answers: readonly LeaderAnswer[], state: string, target: string): OpenJob[] {
+  return answers.flatMap(({ jobs, topic, partition }) =>
+    (jobs?.listed ?? [])
+      .filter((job) => job.state === state)
+      .map(({ offset, id, timestamp, attempts, repeat, zone, valueStart, runningMs }) => ({
+        name: `${partitionName(topic, partition)}@${offset}`,
+        topic: target,
+        id,
+        dueTimestamp: timestamp < 0 ? null : timestamp,
+        attempts,
+        repeat,
+        zone,
+        preview: previewOf({ value: valueStart }),
+        ...(runningMs >= 0 && { runningMs }),
+      })),
+  )
+}

@@ -1,0 +1,100 @@
+import { partitionName, scheduleHeaders, statedDueTime } from '../../../foundation/base/index.ts'
+import { lastHeader } from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import type { FetchedRecord } from '../consumer/batches.ts'
+import { Fetcher } from '../fetcher.ts'
+import { earliest, latest, listOffsets } from '../offsets.ts'
+
+/**
+ * Passes a topic's committed records to `take`, in the order of each partition. Resolves with false if it has left out
+ * the oldest ones.
+ */
+export type TopicScan = (topic: string, take: (record: FetchedRecord) => void) => Promise<boolean>
+
+/** A job that has not ended. */
+export interface OpenJob {
+  /** The position of its record: `emails-0@17`, or `emails.scheduled-0@3` before its first delivery. */
+  readonly name: string
+  /** The topic that it runs in. */
+  readonly topic: string
+  readonly id: string | null
+  /** Milliseconds since 1970, since when it waits if it is not scheduled. Null if that is invalid or not known. */
+  readonly dueTimestamp: number | null
+  /** The attempts that have failed. */
+  readonly attempts: number
+  readonly repeat: string | null
+  readonly zone: string | null
+  /** The start of the value, as UTF-8. */
+  readonly preview: string
+  /** The time since a running job was locked, if its broker tells it. */
+  readonly runningMs?: number
+}
+
+const previewBytes = 200
+
+/** Reads whole topics. `cluster` must be `read_committed`. */
+export function wholeTopicScan(cluster: Cluster): TopicScan {
+  return async (topic, take) => {
+    const partitions = (await cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const firsts = await listOffsets(cluster, partitions, earliest)
+    const ends = await listOffsets(cluster, partitions, latest)
+    const ranges = partitions.map((each) => ({
+      ...each,
+      nextOffset: firsts.get(partitionName(each)) ?? 0,
+      endOffset: ends.get(partitionName(each)) ?? 0,
+    }))
+    await readRanges(cluster, ranges, take)
+    return true
+  }
+}
+
+export async function readRanges(
+  cluster: Cluster,
+  ranges: ConstructorParameters<typeof Fetcher>[1],
+  take: (record: FetchedRecord) => void,
+): Promise<void> {
+  const fetcher = new Fetcher(cluster, ranges, {
+    async onRecords(records) {
+      for (const record of records) take(record)
+      return records.length
+    },
+    onOutOfRange(_partition, fetchOffset, resumeOffset) {
+      // The log has become shorter, so the end of the range would never be reached.
+      if (resumeOffset < fetchOffset) fetcher.stop()
+    },
+  })
+  await fetcher.run()
+}
+
+/** The pending records of a schedule topic, the next one first. */
+export async function scanScheduled(scan: TopicScan, topic: string) {
+  const pending = new Map<string, Omit<OpenJob, 'topic'>>()
+  const isComplete = await scan(topic, (record) => {
+    if (record.key === null) return
+    const name = `${record.partition} ${record.key.toString('latin1')}`
+    if (record.value === null) return void pending.delete(name)
+    const repeat = headerOf(record, scheduleHeaders.repeat) ?? null
+    const due = statedDueTime((header) => headerOf(record, header), record.timestamp)?.due
+    pending.set(name, {
+      name: `${partitionName(record)}@${record.offset}`,
+      id: record.key.toString(),
+      dueTimestamp: due?.ok ? due.ms : null,
+      attempts: 0,
+      repeat,
+      zone: headerOf(record, scheduleHeaders.zone) ?? null,
+      preview: previewOf(record),
+    })
+  })
+  const jobs = [...pending.values()].sort((left, right) => (left.dueTimestamp ?? 0) - (right.dueTimestamp ?? 0))
+  return { jobs, isComplete }
+}
+
+export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
+  const text = value?.toString('utf8', 0, previewBytes) ?? ''
+  // The cut may fall inside a character.
+  return value !== null && value.length > previewBytes ? `${text.replace(/\ufffd$/, '')}…` : text
+}
+
+export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
+  return lastHeader(headers, name)?.value?.toString()
+}

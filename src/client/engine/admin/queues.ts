@@ -1,0 +1,240 @@
+import {
+  isTrue,
+  jobListLimits,
+  nameText,
+  RookeryError,
+  scheduleSuffix,
+  UsageError,
+} from '../../../foundation/base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { deadLetterTopicOf } from '../dead-letter.ts'
+import { connectionFaultText, isPermissionFault, UnknownTopicError } from '../errors.ts'
+import { describeMembership } from '../membership.ts'
+import { earliest, latest, listOffsets } from '../offsets.ts'
+import { deadLetterTopicKey, groupSettingsOf } from '../queue-topics.ts'
+import { describeConfigs } from './configs.ts'
+import { type FailedJob, scanFailed } from './failed-jobs.ts'
+import { askLeaders, type JobProgress, listedJobs, progressOf } from './job-surveys.ts'
+import { type OpenJob, scanScheduled, type TopicScan } from './queue-records.ts'
+import { fetchShareOffsets, type ShareOffset } from './share-offsets.ts'
+
+/** The jobs of one share group in one topic. A count that cannot be had is null. */
+type QueueCounts = {
+  readonly topic: string
+  /** Due and not locked. It includes the running jobs if their count is null, and on Kafka also markers. */
+  readonly waiting: number | null
+  /** Locked by a worker. Only Rookery tells it. */
+  readonly running: number | null
+  /** Delayed, repeated, or waiting for a retry. */
+  readonly scheduled: number | null
+  /** Dead letters that were not retried or discarded. Null without a dead-letter topic. */
+  readonly failed: number | null
+  /** The counts that are lower bounds, because the scan has left out old records. */
+  readonly partial: readonly ('scheduled' | 'failed')[]
+  /** False if `waiting` is an upper bound, because it may include transaction markers. */
+  readonly isWaitingExact: boolean
+  readonly progress: JobProgress | null
+}
+
+export interface QueueDescription {
+  readonly groupId: string
+  readonly workers: number
+  readonly deadLetterTopic: string | null
+  readonly topics: readonly QueueCounts[]
+  /** These three have the earliest jobs, up to the survey's limit. Only Rookery tells the first two. */
+  readonly waitingJobs: readonly OpenJob[]
+  readonly runningJobs: readonly OpenJob[]
+  readonly scheduledJobs: readonly OpenJob[]
+  /** The oldest first. */
+  readonly failedJobs: readonly FailedJob[]
+  /** The reasons for missing counts, and for jobs that will not run. */
+  readonly problems: readonly string[]
+}
+
+interface Scheduled {
+  readonly count: number
+  readonly jobs: readonly OpenJob[]
+  readonly isComplete: boolean
+}
+
+/** Describes share groups as queues. A topic that several of them use is read once. */
+export class QueueSurvey {
+  readonly #cluster: Cluster
+  readonly #scan: TopicScan
+  readonly #maxListed: number
+  readonly #scheduled = new Map<string, Promise<Scheduled>>()
+  readonly #failed = new Map<string, ReturnType<typeof scanFailed>>()
+
+  constructor(cluster: Cluster, scan: TopicScan, maxListed = 0) {
+    this.#maxListed = maxListed
+    this.#cluster = cluster
+    this.#scan = scan
+  }
+
+  /** Throws `UsageError` unless it is a share group. A part that is denied or unavailable becomes a problem. */
+  async describe(groupId: string): Promise<QueueDescription> {
+    const problems: string[] = []
+    const unlessFailed = <T>(work: Promise<T>) =>
+      work.catch((error: unknown) => {
+        if (!(error instanceof RookeryError)) throw error
+        problems.push(connectionFaultText(error))
+        return undefined
+      })
+    const { workers, offsets } = await this.#groupOf(groupId)
+    const deadLetterTopic = (await unlessFailed(this.#deadLetterTopicOf(groupId))) ?? null
+    const failed = deadLetterTopic === null ? undefined : await unlessFailed(this.#failedOf(groupId, deadLetterTopic))
+    const topics: QueueCounts[] = []
+    const lists = { waiting: [] as OpenJob[], running: [] as OpenJob[], scheduled: [] as OpenJob[] }
+    for (const [topic, partitions] of Map.groupBy(offsets, (each) => each.topic)) {
+      const answers = (await unlessFailed(askLeaders(this.#cluster, groupId, partitions, this.#maxListed))) ?? []
+      const scheduled = await unlessFailed(this.#scheduledOf(groupId, topic, problems))
+      const { waiting, running, retrying, deleted, isWaitingExact } = countsOf(partitions, answers, workers)
+      topics.push({
+        topic,
+        waiting,
+        running,
+        scheduled: scheduled === undefined ? null : scheduled.count + retrying,
+        failed: failed?.jobs.filter((job) => job.topic === topic).length ?? null,
+        partial: (['scheduled', 'failed'] as const).filter(
+          (name) => ({ scheduled, failed })[name]?.isComplete === false,
+        ),
+        isWaitingExact,
+        progress: progressOf(answers),
+      })
+      for (const [state, list] of Object.entries(lists)) list.push(...listedJobs(answers, state, topic))
+      lists.scheduled = lists.scheduled.concat(scheduled?.jobs ?? [])
+      if (workers === 0 && waiting)
+        problems.push(`Group ${nameText(groupId)} has no worker, and ${waitText(waiting)} in ${topic}`)
+      if (deleted > 0)
+        problems.push(
+          `Group ${nameText(groupId)} will skip ${deleted} unfinished records that were deleted from ${topic}`,
+        )
+    }
+    topics.sort((left, right) => (left.topic < right.topic ? -1 : 1))
+    const first = (list: OpenJob[]) =>
+      list.sort((left, right) => (left.dueTimestamp ?? 0) - (right.dueTimestamp ?? 0)).slice(0, this.#maxListed)
+    const open = {
+      waitingJobs: first(lists.waiting),
+      runningJobs: first(lists.running),
+      scheduledJobs: first(lists.scheduled),
+    }
+    return { groupId, workers, deadLetterTopic, topics, ...open, failedJobs: failed?.jobs ?? [], problems }
+  }
+
+  /** The counts of a topic that no group has read. All its offsets count as waiting. */
+  async describeUnread(topic: string): Promise<Pick<QueueCounts, 'waiting' | 'running' | 'scheduled' | 'failed'>> {
+    const partitions = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const sumOf = async (time: typeof earliest | typeof latest) =>
+      [...(await listOffsets(this.#cluster, partitions, time)).values()].reduce((sum, each) => sum + each, 0)
+    const waiting = -(await sumOf(earliest)) + (await sumOf(latest))
+    return { waiting, running: 0, scheduled: (await this.#scheduledOf(topic, topic, [])).count, failed: 0 }
+  }
+
+  /**
+   * The failed jobs of a share group or a consumer group, or those that `names` gives by name or id. Throws `UsageError` if
+   * one is missing.
+   */
+  async failedJobs(groupId: string, names: readonly string[] = []): Promise<readonly FailedJob[]> {
+    const topic = (await this.#consumerLettersOf(groupId)) ?? (await this.#deadLetterTopicOf(groupId))
+    if (topic === null) {
+      await this.#groupOf(groupId)
+      const advice = `Start its workers with deadLetters: true, or set its ${deadLetterTopicKey}`
+      throw new UsageError(`Group ${groupId} has no dead-letter topic, so its failed jobs are not kept. ${advice}`)
+    }
+    const { jobs } = await this.#failedOf(groupId, topic)
+    if (names.length === 0) return jobs
+    const known = new Set(jobs.flatMap(({ name, id }) => [name, id]))
+    const missing = names.find((name) => !known.has(name))
+    if (missing !== undefined) throw new UsageError(`Group ${groupId} has no failed job ${missing}`)
+    const wanted = new Set<string | null>(names)
+    return jobs.filter(({ name, id }) => wanted.has(name) || wanted.has(id))
+  }
+
+  async #groupOf(groupId: string) {
+    const { type, state, members } = await describeMembership(this.#cluster, groupId)
+    if (state === 'Dead') throw new UsageError(`There is no group ${groupId}`)
+    if (type !== 'share') throw new UsageError(`Group ${groupId} is a consumer group, but a queue is a share group`)
+    return { workers: members.length, offsets: await fetchShareOffsets(this.#cluster, groupId) }
+  }
+
+  /** Undefined unless it is a consumer group. Such a group has no setting for its topic. */
+  async #consumerLettersOf(groupId: string): Promise<string | undefined> {
+    const group = await describeMembership(this.#cluster, groupId).catch((error: unknown) =>
+      isPermissionFault(error) ? undefined : Promise.reject(error),
+    )
+    if (group === undefined || group.type === 'share' || group.state === 'Dead') return undefined
+    const name = deadLetterTopicOf(groupId)
+    await this.#cluster.topic(name).catch((error: unknown) => {
+      const message = `Group ${groupId} is a consumer group without the topic ${name}, so it has no dead letters. Start its consumers with deadLetters: true`
+      throw error instanceof UnknownTopicError ? new UsageError(message) : error
+    })
+    return name
+  }
+
+  async #deadLetterTopicOf(groupId: string): Promise<string | null> {
+    return (await groupSettingsOf(this.#cluster, groupId)).get(deadLetterTopicKey) || null
+  }
+
+  async #failedOf(groupId: string, topic: string) {
+    if (!this.#failed.has(topic)) this.#failed.set(topic, scanFailed(this.#scan, topic))
+    const { jobs, isComplete } = await this.#failed.get(topic)!
+    return { jobs: jobs.filter((job) => job.groupId === groupId), isComplete }
+  }
+
+  async #scheduledOf(groupId: string, target: string, problems: string[]): Promise<Scheduled> {
+    const name = target + scheduleSuffix
+    const settings = await describeConfigs(this.#cluster, { kind: 'topic', name }).catch((error: unknown) =>
+      error instanceof UnknownTopicError ? [] : Promise.reject(error),
+    )
+    const settingOf = (key: string) => settings.find((each) => each.key === key)?.value
+    if (settingOf('schedule.target')?.trim() !== target) return { count: 0, jobs: [], isComplete: true }
+    if (isTrue(settingOf('schedule.paused')))
+      problems.push(`${name} delivers nothing while it has schedule.paused=true`)
+    if (!this.#scheduled.has(name)) this.#scheduled.set(name, this.#readScheduled(groupId, name, target))
+    return await this.#scheduled.get(name)!
+  }
+
+  /** The scheduler knows the pending ids. Without its answer, they are found by reading the topic. */
+  async #readScheduled(groupId: string, topic: string, target: string): Promise<Scheduled> {
+    const partitions = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const mayAsk = this.#maxListed <= jobListLimits.jobs
+    const answers = mayAsk ? await askLeaders(this.#cluster, groupId, partitions, this.#maxListed) : []
+    if (answers.length === partitions.length && answers.every(({ jobs }) => jobs !== null)) {
+      const count = answers.reduce((sum, { jobs }) => sum + jobs!.scheduled, 0)
+      return { count, jobs: listedJobs(answers, 'scheduled', target), isComplete: true }
+    }
+    const { jobs, isComplete } = await scanScheduled(this.#scan, topic)
+    return {
+      count: jobs.length,
+      jobs: jobs.slice(0, this.#maxListed).map((job) => ({ ...job, topic: target })),
+      isComplete,
+    }
+  }
+}
+
+/** A partition without a survey is counted by its lag. */
+function countsOf(
+  partitions: readonly ShareOffset[],
+  answers: Awaited<ReturnType<typeof askLeaders>>,
+  workers: number,
+) {
+  const sums = { waiting: 0, running: 0, retrying: 0, deleted: 0, isWaitingExact: true }
+  const byPartition = new Map(answers.map((each) => [each.partition, each]))
+  let isRunningKnown = true
+  for (const { partition, lag } of partitions) {
+    const { jobs = null, acquired = null } = byPartition.get(partition) ?? {}
+    const running = jobs?.running ?? (workers === 0 ? 0 : acquired)
+    isRunningKnown &&= running !== null
+    sums.running += running ?? 0
+    sums.waiting += jobs?.waiting ?? Math.max(0, (lag ?? 0) - (running ?? 0))
+    sums.retrying += jobs?.scheduled ?? 0
+    sums.deleted += jobs?.deleted ?? 0
+    sums.isWaitingExact &&= jobs?.isExact ?? !lag
+  }
+  const isKnown = partitions.some(({ lag }) => lag !== null) && partitions.every(({ errorCode }) => errorCode === 0)
+  return { ...sums, waiting: isKnown ? sums.waiting : null, running: isRunningKnown ? sums.running : null }
+}
+
+function waitText(count: number): string {
+  return count === 1 ? '1 job waits' : `${count} jobs wait`
+}

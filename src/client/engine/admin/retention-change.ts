@@ -1,0 +1,145 @@
+/** Works out the retention of each partition before and after a change of a topic's or a broker's settings. */
+import { isTrue, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import {
+  type ConfigChange,
+  type ConfigEntry,
+  type ConfigResource,
+  describeConfigs,
+  describeTopicSettings,
+} from './configs.ts'
+
+/** A broker's default for each has the prefix `log.`. */
+const keys = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
+const tieringKey = 'remote.storage.enable'
+type Key = (typeof keys)[number]
+
+/** A limit that does not apply is infinite. */
+interface Retention {
+  readonly ms: number
+  readonly bytes: number
+  readonly compacts: boolean
+}
+
+export interface RetentionChange extends TopicPartition {
+  /** -1 if it has none. */
+  readonly leaderId: number
+  readonly isTiered: boolean
+  readonly before: Retention
+  readonly after: Retention
+}
+
+interface RetentionChanges {
+  /** The partitions that the resources may concern. */
+  readonly partitions: RetentionChange[]
+  /** The topics whose own or inherited settings could not be read. */
+  readonly uncheckedTopics: Set<string>
+}
+
+/** A partition follows the settings of its leader, or of a named broker that may become its leader. */
+export async function retentionChanges(
+  cluster: Cluster,
+  resources: readonly ConfigResource[],
+  changes: readonly ConfigChange[],
+): Promise<RetentionChanges> {
+  const has = (kind: string, name: string) => resources.some((each) => each.kind === kind && each.name === name)
+  const isOfBrokers = resources.some(({ kind }) => kind === 'broker')
+  const changeOf = (key: Key) => changes.find((change) => change.key === (isOfBrokers ? `log.${key}` : key))
+  const found: RetentionChanges = { partitions: [], uncheckedTopics: new Set() }
+  const mayDelete = (key: Key) => changeOf(key) !== undefined && changeOf(key)!.value?.trim() !== '-1'
+  if (!keys.some(mayDelete)) return found
+  await cluster.tryConfirmView([])
+  const topics = (await cluster.allTopics()).filter(({ name }) => isOfBrokers || has('topic', name))
+  const partitionsByTopic = new Map(topics.map(({ name, partitions }) => [name, partitions]))
+  const ids = [...cluster.addresses.keys()]
+  const asked = isOfBrokers || keys.some((key) => changeOf(key)?.operation === 'delete') ? ids : []
+  const brokers = new Map(await Promise.all(asked.map(async (id) => [id, await brokerDefaults(cluster, id)] as const)))
+  for (const settings of await describeTopicSettings(cluster, [...partitionsByTopic.keys()], [...keys, tieringKey])) {
+    const { topic, own, effective } = settings
+    if (settings.errorCode !== 0) {
+      found.uncheckedTopics.add(topic)
+      continue
+    }
+    const needsBroker = isOfBrokers || keys.some((key) => own.has(key) && changeOf(key)?.operation === 'delete')
+    const isTiered = isTrue(effective.get(tieringKey))
+    const retentionOn = (id: number, applied?: typeof changeOf) =>
+      retentionOf((key) => {
+        const broker = brokers.get(id)
+        const changeOn = (kind: string, name: string) => (has(kind, name) ? applied?.(key) : undefined)
+        const inherited = broker && defaultOf(broker, key, changeOn('broker', String(id)), changeOn('broker', ''))
+        return changed(own.get(key), changeOn('topic', topic)) ?? inherited ?? effective.get(key)
+      })
+    // A broker whose file has a shorter retention than the majority's uses the majority's.
+    const before = longestOf(ids.map((id) => retentionOn(id)))
+    for (const { partition, leaderId, replicas } of partitionsByTopic.get(topic)!) {
+      const id =
+        [leaderId, ...replicas].find((each) => has('broker', String(each))) ?? (leaderId >= 0 ? leaderId : ids[0]!)
+      if (!has('topic', topic) && !has('broker', '') && !has('broker', String(id))) continue
+      if (needsBroker && brokers.get(id) === undefined) found.uncheckedTopics.add(topic)
+      found.partitions.push({ topic, partition, leaderId, isTiered, before, after: retentionOn(id, changeOf) })
+    }
+  }
+  return found
+}
+
+function longestOf(all: readonly Retention[]): Retention {
+  return {
+    ms: Math.max(...all.map(({ ms }) => ms)),
+    bytes: Math.max(...all.map(({ bytes }) => bytes)),
+    compacts: all.every(({ compacts }) => compacts),
+  }
+}
+
+/** Undefined if the broker does not tell. The owner of a topic may lack the permission to describe brokers. */
+async function brokerDefaults(cluster: Cluster, id: number): Promise<ConfigEntry[] | undefined> {
+  try {
+    const entries = await cluster.unlessReplaced(
+      id,
+      'listed',
+      describeConfigs(cluster, { kind: 'broker', name: String(id) }),
+    )
+    return entries.filter(({ key }) => /^log\.(retention|cleanup)\./.test(key))
+  } catch (error) {
+    if (error instanceof RookeryError) return undefined
+    throw error
+  }
+}
+
+function retentionOf(textOf: (key: Key) => string | undefined): Retention {
+  const policy = listOf(textOf('cleanup.policy'))
+  const limitOf = (key: Key) => {
+    const text = textOf(key)?.trim() ?? ''
+    return policy.includes('delete') && /^\+?\d+$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY
+  }
+  return { ms: limitOf('retention.ms'), bytes: limitOf('retention.bytes'), compacts: policy.includes('compact') }
+}
+
+/** The broker's default for a topic's key, after a change of its own setting or of that for all brokers. */
+function defaultOf(
+  broker: readonly ConfigEntry[],
+  key: Key,
+  ofOne?: ConfigChange,
+  ofAll?: ConfigChange,
+): string | undefined {
+  const entryOf = (name: string) => broker.find((entry) => entry.key === name)
+  const synonyms = entryOf(`log.${key}`)?.synonyms.filter((each) => each.key === `log.${key}`)
+  const from = (source: ConfigEntry['source']) => synonyms?.find((each) => each.source === source)?.value ?? undefined
+  const text = changed(from('broker'), ofOne) ?? changed(from('all brokers'), ofAll) ?? from('start') ?? from('default')
+  if (text !== undefined || key !== 'retention.ms') return text
+  const minutes = entryOf('log.retention.minutes')?.value ?? Number(entryOf('log.retention.hours')?.value) * 60
+  return String(Number(minutes) * 60_000)
+}
+
+/** The value that a resource itself has after the change. */
+function changed(text: string | undefined, change: ConfigChange | undefined): string | undefined {
+  if (change === undefined) return text
+  if (change.operation === 'set' || change.value === null) return change.value ?? undefined
+  const named = listOf(change.value)
+  const others = listOf(text).filter((each) => !named.includes(each))
+  return (change.operation === 'append' ? [...others, ...named] : others).join()
+}
+
+/** As in Kafka, appending to a policy that is not set starts from the built-in default. */
+function listOf(policy = 'delete'): string[] {
+  return policy.split(',').map((each) => each.trim())
+}

@@ -1,0 +1,216 @@
+import { maxTimerMs, partitionName } from '../../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
+import { Alarm } from '../alarm.ts'
+import type { Cluster } from '../cluster.ts'
+import type { BrokerConnection } from '../connection.ts'
+import { fetchRaw, type RawPartition } from '../fetch-request.ts'
+import { FetchSession } from '../fetch-session.ts'
+import { latest } from '../offsets.ts'
+import { maxSilenceMs } from '../outage.ts'
+import { PassingRefusal, refusalOfRead } from '../passing-refusal.ts'
+import { type Feed, LostPositionError, type Position, positionAt } from './feed.ts'
+import { judgePosition } from './position-verdict.ts'
+
+export interface LeaderLinkOptions {
+  readonly cluster: Cluster
+  /** Uses the cluster's connection. A long poll then delays the cluster's other requests to that broker. */
+  readonly sharesConnections: boolean
+  /** The buffer of each feed, and the most that one response holds for it. */
+  partitionBytes(): number
+  /** Empty while the leaders are not to name other replicas. */
+  rackId(): string
+  /** The feed is read from this broker because its leader has named it. */
+  isFollowerOf(feed: Feed): boolean
+  onRedirect(feed: Feed, nodeId: number): void
+  /** The leader has answered for the feed. `hasChanged`: there is something new to read or to see. */
+  onAnswer(feed: Feed, hasChanged: boolean): void
+  onFault(feed: Feed, error: unknown): void
+}
+
+const fetchMaxBytes = 8 * 1024 * 1024
+const maxWaitMs = 500
+const minWaitMs = 2
+
+/** Fetches for the feeds that one broker leads, or serves as the nearest replica, one request at a time. */
+export class LeaderLink {
+  /** Each feed's current leader epoch, in the order of the next request. */
+  readonly feeds = new Map<Feed, number>()
+  readonly #nodeId: number
+  readonly #options: LeaderLinkOptions
+  readonly #alarm: Alarm
+  #session = new FetchSession()
+  #connection: BrokerConnection | undefined
+  /**
+   * The long poll while some feed is full and left out. That feed must wait for the poll to end when it has room again, so the
+   * poll starts short and grows only while no feed makes room.
+   */
+  #waitMs = minWaitMs
+  #isClosed = false
+
+  constructor(nodeId: number, options: LeaderLinkOptions) {
+    this.#nodeId = nodeId
+    this.#options = options
+    this.#alarm = new Alarm(options.cluster.platform.timers)
+    void this.#run()
+  }
+
+  readonly wake = (): void => {
+    this.#waitMs = minWaitMs
+    this.#alarm.wake()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.feeds.clear()
+    this.#alarm.wake()
+    if (!this.#options.sharesConnections) this.#connection?.abandon('The partitions are no longer read here')
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isClosed) {
+      const open = [...this.feeds.keys()].filter(({ isComplete }) => !isComplete)
+      const unresolved = open.filter(({ fetchFrom }) => typeof fetchFrom === 'bigint')
+      const maxBytes = this.#options.partitionBytes()
+      const hungry = open.filter((feed) => feed.hasRoom(maxBytes, this.wake))
+      const waitMs = hungry.length < open.length ? this.#waitMs : maxWaitMs
+      this.#waitMs = Math.min(maxWaitMs, this.#waitMs * 2)
+      if (unresolved.length > 0) await this.#ask(unresolved, 0, (...args) => this.#resolveStarts(...args))
+      else if (hungry.length > 0) await this.#ask(hungry, waitMs, (...args) => this.#fetch(...args, waitMs))
+      else await this.#alarm.sleep(maxTimerMs)
+    }
+  }
+
+  async #ask(
+    feeds: readonly Feed[],
+    waitMs: number,
+    request: (connection: BrokerConnection, feeds: readonly Feed[]) => Promise<void>,
+  ): Promise<void> {
+    const { cluster, sharesConnections, isFollowerOf, onFault } = this.#options
+    const exchange = async () => {
+      const connection = this.#connection?.isOpen === true ? this.#connection : await this.#connect()
+      const own = feeds.filter((feed) => this.feeds.has(feed))
+      if (own.length > 0) await request(connection, own)
+    }
+    try {
+      await cluster.unlessReplaced(
+        this.#nodeId,
+        { partitions: feeds.filter((feed) => !isFollowerOf(feed)) },
+        exchange(),
+        waitMs,
+      )
+    } catch (error) {
+      if (!sharesConnections) this.#connection?.abandon('A fetch has failed')
+      // A request that was given up may still be answered.
+      this.#session = new FetchSession()
+      for (const feed of feeds) if (this.feeds.has(feed)) onFault(feed, error)
+    }
+  }
+
+  async #connect(): Promise<BrokerConnection> {
+    const { cluster, sharesConnections } = this.#options
+    const opened = await (sharesConnections ? cluster.broker(this.#nodeId) : cluster.connectAlone(this.#nodeId))
+    // An attempt that was given up may succeed after a later one.
+    if (this.#connection?.isOpen !== true) this.#connection = opened
+    else if (!sharesConnections) opened.close()
+    if (this.#isClosed) this.close()
+    return this.#connection
+  }
+
+  async #resolveStarts(connection: BrokerConnection, feeds: readonly Feed[]): Promise<void> {
+    const { cluster, onAnswer, onFault } = this.#options
+    const topics = [...Map.groupBy(feeds, ({ topic }) => topic)].map(([name, own]) => ({
+      name,
+      partitions: own.map((feed) => ({
+        partitionIndex: feed.partition,
+        currentLeaderEpoch: this.feeds.get(feed)!,
+        timestamp: needsEnd(feed) ? latest : (feed.fetchFrom as bigint),
+      })),
+    }))
+    const { isolationLevel } = cluster
+    const response = await connection.call(apis.ListOffsets, { replicaId: -1, isolationLevel, topics })
+    const byName = new Map(feeds.map((feed) => [partitionName(feed), feed]))
+    for (const { name: topic, partitions } of response.topics) {
+      for (const { partitionIndex, errorCode, offset } of partitions) {
+        const name = partitionName(topic, partitionIndex)
+        const feed = byName.get(name)
+        if (feed === undefined || !this.feeds.has(feed) || typeof feed.fetchFrom !== 'bigint') continue
+        if (errorCode !== 0) onFault(feed, refusalOfRead(`Offset of ${name}`, errorCode))
+        else if (needsEnd(feed) && offset >= 0) feed.endBeforeSearch = offset
+        else if (offset < 0 && feed.endBeforeSearch === undefined)
+          onFault(feed, refusalOfRead(`Offset of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE))
+        else {
+          feed.startAt(positionAt(offset < 0 ? feed.endBeforeSearch! : offset))
+          onAnswer(feed, true)
+        }
+      }
+    }
+  }
+
+  async #fetch(connection: BrokerConnection, feeds: readonly Feed[], waitMs: number): Promise<void> {
+    const { cluster, partitionBytes, rackId } = this.#options
+    const positions = feeds.map((feed) => {
+      const { topic, partition, topicId } = feed
+      const from = feed.fetchFrom as Position
+      // A leader that is behind the position must refuse, or it would report a truncation that never happened.
+      const currentLeaderEpoch = Math.max(this.feeds.get(feed)!, from.leaderEpoch)
+      const { offset: fetchOffset, leaderEpoch: lastFetchedEpoch } = from
+      return { topic, partition, topicId, fetchOffset, lastFetchedEpoch, currentLeaderEpoch, feed, from }
+    })
+    // A broker has room for few sessions, so a reader of one partition or of a fixed range takes none.
+    const isLasting = this.feeds.size > 1 && feeds[0]!.endOffset === Number.POSITIVE_INFINITY
+    const limits = {
+      isolationLevel: cluster.isolationLevel,
+      maxWaitMs: waitMs,
+      maxBytes: fetchMaxBytes,
+      partitionMaxBytes: partitionBytes(),
+      rackId: rackId(),
+    }
+    const answers = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
+    const untilMs = cluster.platform.clock.monotonic() + maxSilenceMs
+    for (const feed of feeds) {
+      if (!this.feeds.has(feed)) continue
+      if (!feed.hasJustFailed) feed.endKnownUntilMs = untilMs
+      feed.hasJustFailed = false
+    }
+    if (answers.size === 0) return
+    for (const { feed, from, currentLeaderEpoch } of positions) {
+      const answer = answers.get(partitionName(feed))
+      if (answer !== undefined && this.feeds.has(feed) && feed.fetchFrom === from)
+        this.#take(feed, from, currentLeaderEpoch, answer)
+    }
+  }
+
+  #take(feed: Feed, from: Position, currentLeaderEpoch: number, answer: RawPartition): void {
+    const { cluster, isFollowerOf, onAnswer, onFault, onRedirect } = this.#options
+    const { errorCode, divergingEpoch, records, abortedTransactions, preferredReadReplica } = answer
+    if (errorCode !== 0 || divergingEpoch.endOffset >= 0) {
+      const what = `Fetch of ${partitionName(feed)}`
+      // Only a leader can tell that a position is lost.
+      const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, answer)
+      if (verdict instanceof LostPositionError) feed.fault = verdict
+      if (verdict === 'ask again') onFault(feed, new PassingRefusal(what, errorCode || ErrorCode.OFFSET_NOT_AVAILABLE))
+      else if (verdict === 'no matter of the position') onFault(feed, refusalOfRead(what, errorCode))
+      else onAnswer(feed, true)
+      return
+    }
+    feed.refusalCount = 0
+    const hasGrown =
+      records !== null && records.length > 0 && feed.append(records, abortedTransactions, currentLeaderEpoch)
+    const endOffset = cluster.isolationLevel === 1 ? answer.lastStableOffset : answer.highWatermark
+    if (endOffset >= 0) feed.knownEndOffset = endOffset
+    if (hasGrown) {
+      // Only the first partition with data may exceed the limits, so each must get its turn at the front.
+      const leaderEpoch = this.feeds.get(feed)!
+      this.feeds.delete(feed)
+      this.feeds.set(feed, leaderEpoch)
+    }
+    onAnswer(feed, hasGrown || feed.fault !== undefined)
+    if (preferredReadReplica >= 0 && preferredReadReplica !== this.#nodeId && this.feeds.has(feed))
+      onRedirect(feed, preferredReadReplica)
+  }
+}
+
+/** The end is asked for before a search by time. Asked for after it, it would skip the records that arrive in between. */
+function needsEnd({ fetchFrom, endBeforeSearch }: Feed): boolean {
+  return (fetchFrom as bigint) >= 0n && endBeforeSearch === undefined
+}

@@ -1,0 +1,158 @@
+import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
+import type { Cluster } from './cluster.ts'
+import { RequestRefusedError, UnknownTopicError } from './errors.ts'
+import { type ConnectionFault, isConnectionFault } from './retry-state.ts'
+
+/** Special timestamps of ListOffsets: the partition's end (exclusive) and its first offset. */
+export const latest = -1n
+export const earliest = -2n
+
+/**
+ * For each partition the offset that `timestamp` means: `latest`, `earliest`, or of the first record at or after that many
+ * milliseconds since 1970; -1 when there is none. By `partitionName`. Asks each leader once.
+ */
+export async function listOffsets(
+  cluster: Cluster,
+  topicPartitions: readonly TopicPartition[],
+  timestamp: bigint,
+  isolationLevel = cluster.isolationLevel,
+): Promise<ReadonlyMap<string, number>> {
+  return await cluster.retrying(async () => {
+    const offsets = new Map<string, number>()
+    for (const [name, answer] of await askLeaders(
+      cluster,
+      await groupByLeader(cluster, topicPartitions),
+      timestamp,
+      isolationLevel,
+    )) {
+      if (typeof answer !== 'number') throw answer
+      offsets.set(name, answer)
+    }
+    return offsets
+  })
+}
+
+/** Time that `probeOffsets` waits for a moving leader. It is short because the other results wait too. */
+const probeMs = 2000
+
+/** Like `listOffsets`, but returns an offset or an error for each partition. A topic that is deleted meanwhile is left out. */
+export async function probeOffsets(
+  cluster: Cluster,
+  topicPartitions: readonly TopicPartition[],
+  timestamp: bigint,
+  isolationLevel = cluster.isolationLevel,
+): Promise<ReadonlyMap<string, OffsetAnswer>> {
+  const { clock } = cluster.platform
+  let startMs = clock.monotonic()
+  const answers = new Map<string, OffsetAnswer>()
+  for (let left = topicPartitions; left.length > 0; ) {
+    const byLeader = new Map<number, TopicPartition[]>()
+    for (const topicPartition of left) {
+      try {
+        const leaderId = await cluster.leaderIdOf(topicPartition.topic, topicPartition.partition)
+        const led = byLeader.get(leaderId)
+        if (led === undefined) byLeader.set(leaderId, [topicPartition])
+        else led.push(topicPartition)
+      } catch (error) {
+        if (error instanceof RequestRefusedError) answers.set(partitionName(topicPartition), error)
+        else if (!(error instanceof UnknownTopicError)) throw error
+      }
+    }
+    const listedIds = [...byLeader.keys()].filter((leaderId) => cluster.addresses.has(leaderId))
+    for (const [name, answer] of await askLeaders(cluster, byLeader, timestamp, isolationLevel))
+      answers.set(name, answer)
+    left = left.filter((topicPartition) => mayHeal(answers.get(partitionName(topicPartition))))
+    // The wait for a silent leader has used up the time, and its successor must still be asked.
+    if (listedIds.some((leaderId) => !cluster.addresses.has(leaderId))) startMs = clock.monotonic()
+    if (left.length === 0 || clock.monotonic() - startMs > probeMs) break
+    await pause(cluster.platform.timers, 100, { keepsAlive: true })
+    cluster.forgetTopics()
+  }
+  for (const [name, answer] of answers) if (isGone(answer)) answers.delete(name)
+  return answers
+}
+
+/** An offset, or why there is none. */
+export type OffsetAnswer = number | RequestRefusedError | ConnectionFault
+
+/** A leader change is over soon; a disk failure is not. */
+function mayHeal(answer: OffsetAnswer | undefined): boolean {
+  if (answer === undefined || typeof answer === 'number') return false
+  if (!(answer instanceof RequestRefusedError)) return true
+  return answer.retriable && answer.errorCode !== ErrorCode.KAFKA_STORAGE_ERROR
+}
+
+function isGone(answer: OffsetAnswer): boolean {
+  return answer instanceof RequestRefusedError && answer.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+/** One answer for each partition. */
+async function askLeaders(
+  cluster: Cluster,
+  byLeader: ReadonlyMap<number, readonly TopicPartition[]>,
+  timestamp: bigint,
+  isolationLevel = cluster.isolationLevel,
+): Promise<ReadonlyMap<string, OffsetAnswer>> {
+  const answers = new Map<string, OffsetAnswer>()
+  await Promise.all(
+    [...byLeader].map(async ([leaderId, led]) => {
+      const topics = groupByTopic(led).map(([name, partitions]) => ({
+        name,
+        partitions: partitions.map((partitionIndex) => ({
+          partitionIndex,
+          timestamp,
+          currentLeaderEpoch: cluster.leaderEpochOf({ topic: name, partition: partitionIndex }),
+        })),
+      }))
+      try {
+        const connection = await cluster.watched(leaderId, { partitions: led })
+        const answer = await connection.call(apis.ListOffsets, {
+          replicaId: -1,
+          isolationLevel,
+          topics,
+        })
+        for (const topic of answer.topics) {
+          for (const { partitionIndex: partition, errorCode, offset } of topic.partitions) {
+            const name = partitionName({ topic: topic.name, partition })
+            answers.set(name, errorCode === 0 ? offset : new RequestRefusedError(`Offset of ${name}`, errorCode))
+          }
+        }
+      } catch (error) {
+        if (!isConnectionFault(error) && !(error instanceof RequestRefusedError)) throw error
+        for (const topicPartition of led) answers.set(partitionName(topicPartition), error)
+      }
+      const failed = led.find((topicPartition) => mayHeal(answers.get(partitionName(topicPartition))))
+      if (failed !== undefined) cluster.distrustSourceOf(failed)
+    }),
+  )
+  return answers
+}
+
+export async function groupByLeader<P extends TopicPartition>(
+  cluster: Cluster,
+  topicPartitions: readonly P[],
+): Promise<ReadonlyMap<number, readonly P[]>> {
+  const byLeader = new Map<number, P[]>()
+  for (const topicPartition of topicPartitions) {
+    const leaderId = await cluster.leaderIdOf(topicPartition.topic, topicPartition.partition)
+    const led = byLeader.get(leaderId)
+    if (led === undefined) byLeader.set(leaderId, [topicPartition])
+    else led.push(topicPartition)
+  }
+  return byLeader
+}
+
+export function groupByTopic(
+  topicPartitions: readonly TopicPartition[],
+): readonly (readonly [string, readonly number[]])[] {
+  return [...Map.groupBy(topicPartitions, ({ topic }) => topic)].map(([topic, each]) => [
+    topic,
+    each.map(({ partition }) => partition),
+  ])
+}
+
+export function byTopicAndPartition(left: TopicPartition, right: TopicPartition): number {
+  return left.topic === right.topic ? left.partition - right.partition : left.topic < right.topic ? -1 : 1
+}

@@ -1,0 +1,268 @@
+/**
+ * A producer's requests to one broker. The producers of a `Cluster` share the connection.
+ *
+ * Kafka's clients leave the size and the timing of requests to settings such as `linger.ms`, and no single value suits both a
+ * loopback and a mobile link. This class measures instead.
+ *
+ * Size: a request must be answered within its attempt. Over a link of 60 kB/s, a request of 1 MB would time out at every
+ * attempt, though the broker is healthy. So requests start at 64 KiB, and grow to what the link carries in a fifth of an
+ * attempt, up to 1 MB. After a request without a response they start small again.
+ *
+ * Timing: each request costs the broker a sync and a round of replication. Say that 100 callers each wait for one small record.
+ * Every response frees a few of them, whose next records would leave at once in a tiny request. So while a response of a near
+ * broker is due, small batches wait for it, and then leave together (`link-delay.ts`). They wait at most 50 ms, because that
+ * response may hang on a failed follower which their own partitions do not have. A record on an idle link never waits, and a
+ * distant broker gets up to eight requests at a time.
+ */
+import { partitionName } from '../../../foundation/base/index.ts'
+import type { Timer } from '../../../foundation/platform/index.ts'
+import { apis, ErrorCode, type ProduceResponse } from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import type { BrokerConnection } from '../connection.ts'
+import { RequestRefusedError } from '../errors.ts'
+import { LinkDelay } from './link-delay.ts'
+import type { PartitionQueue } from './partition-queue.ts'
+import type { PendingBatch } from './pending-batch.ts'
+import { watchCall } from './watched-call.ts'
+
+export interface TakenBatch {
+  readonly queue: PartitionQueue
+  readonly batch: PendingBatch
+  readonly bytes: Buffer
+}
+
+export interface RequestSettings {
+  readonly acks: -1 | 0 | 1
+  readonly transactionalId: string | null
+  readonly newestVersion: number
+}
+
+export interface LinkHandlers {
+  /** Runs before the first request on a connection. */
+  check(connection: BrokerConnection): Promise<void>
+  /** The partition's batches are to be sent again, once the cause has passed. */
+  onRetry(queue: PartitionQueue, nodeId: number, error: unknown): void
+  /** Batches have their results, or the link can take another request. */
+  onChange(): void
+}
+
+const maxRequestsInFlight = 8
+/** Event Hubs closes the connection for a request above 1,046,528 bytes. Only a single record can exceed this limit. */
+const maxRequestBytes = 1_000_000
+/** A link starts with requests of this size, and a slow one stays there, so that each is answered within its attempt. */
+const minRequestBytes = 64 * 1024
+/** A response that takes longer may wait for a failed follower, which the held records' partitions need not have. */
+const maxHoldMs = 50
+
+export class BrokerLink {
+  /** The size of the next request. It follows the speed of the link. */
+  requestBytes = minRequestBytes
+  readonly #cluster: Cluster
+  readonly #nodeId: number
+  readonly #handlers: LinkHandlers
+  #connection: BrokerConnection | undefined
+  #isConnecting = false
+  #inFlightCount = 0
+  #holdsUntilMs = 0
+  #holdTimer: Timer | undefined
+  #delay = new LinkDelay()
+  /** Requests have overlapped, so it matters where the delay is. */
+  #hasOverlapped = false
+  /** The broker reads nothing until then, because of a quota (KIP-219). */
+  #throttledUntilMs = 0
+  #progressAtMs = Number.NEGATIVE_INFINITY
+  #answeredBytes = 0
+  /** Resolves when the last request is no longer watched. */
+  #watching: Promise<void> = Promise.resolve()
+
+  constructor(cluster: Cluster, nodeId: number, handlers: LinkHandlers) {
+    this.#cluster = cluster
+    this.#nodeId = nodeId
+    this.#handlers = handlers
+  }
+
+  get isConnected(): boolean {
+    return this.#connection?.isOpen === true
+  }
+
+  /** The awake time of the last acknowledgement for any partition. During a quota's throttle it is the present. */
+  progressAtMs(): number {
+    const { platform, awake } = this.#cluster
+    if (platform.clock.monotonic() < this.#throttleEndMs) this.#progressAtMs = awake.clock.monotonic()
+    return this.#progressAtMs
+  }
+
+  /** Another producer of the client may have caused the throttle of the shared connection. */
+  get #throttleEndMs(): number {
+    return Math.max(this.#throttledUntilMs, this.#connection?.throttledUntilMs ?? 0)
+  }
+
+  hasRoom(nowMs: number): boolean {
+    return this.isConnected && this.#inFlightCount < maxRequestsInFlight && nowMs >= this.#throttledUntilMs
+  }
+
+  /**
+   * True if these partitions should wait for the response that is due. Each request costs the broker a sync and a round of
+   * replication, so a near broker is faster with few. A lone record and a request of `minRequestBytes` never wait.
+   */
+  holdsBack(queues: readonly PartitionQueue[], nowMs: number): boolean {
+    if (this.#inFlightCount === 0 || nowMs >= this.#holdsUntilMs) return false
+    // A probe needs an idle connection, which a busy link would never have.
+    if (!this.#delay.isBrokerBound && !(this.#hasOverlapped && this.#delay.isProbeDue(nowMs))) return false
+    const bytes = queues.reduce((sum, { unsentBytes }) => sum + unsentBytes, 0)
+    if (bytes === 0 || bytes >= minRequestBytes) return false
+    this.#holdTimer ??= this.#cluster.platform.timers.set(Math.ceil(this.#holdsUntilMs - nowMs), () => this.#endHold())
+    return true
+  }
+
+  #endHold(): void {
+    this.#holdTimer?.cancel()
+    this.#holdTimer = undefined
+    this.#handlers.onChange()
+  }
+
+  /** `queues` wait for the connection. */
+  async connect(queues: readonly PartitionQueue[]): Promise<void> {
+    if (this.#isConnecting) return
+    this.#isConnecting = true
+    try {
+      const [cluster, nodeId, role] = [this.#cluster, this.#nodeId, { partitions: queues }]
+      const connection = await cluster.unlessReplaced(nodeId, role, cluster.broker(nodeId, 'produce'))
+      const checking = this.#handlers.check(connection)
+      void watchCall(cluster, checking, {
+        connection,
+        nodeId,
+        role,
+        subject: 'Metadata',
+        timeoutMs: cluster.attemptMs,
+      })
+      await checking
+      this.#connection = connection
+      this.#delay = new LinkDelay()
+    } catch (error) {
+      for (const queue of queues) this.#handlers.onRetry(queue, this.#nodeId, error)
+    }
+    this.#isConnecting = false
+    this.#handlers.onChange()
+  }
+
+  /** Sends one request, with at most one batch for each partition. Requires `hasRoom`. */
+  async send(taken: readonly TakenBatch[], { acks, transactionalId, newestVersion }: RequestSettings): Promise<void> {
+    const connection = this.#connection!
+    const mayRetry = taken[0]!.batch.numbers !== undefined
+    const attemptMs = mayRetry ? this.#cluster.attemptMs : this.#cluster.timeoutMs
+    const topicData = [...Map.groupBy(taken, ({ queue }) => queue.topic)].map(([name, own]) => ({
+      name,
+      partitionData: own.map(({ queue, bytes }) => ({ index: queue.partition, records: bytes })),
+    }))
+    // The broker's wait ends first, so that a slow follower does not cost the connection.
+    const request = { transactionalId, acks, timeoutMs: Math.ceil(attemptMs * 0.8), topicData }
+    const start = { sentAtMs: this.#cluster.platform.clock.monotonic(), answeredBytes: this.#answeredBytes }
+    const sizeBytes = taken.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    let response: ProduceResponse | undefined
+    if (this.#inFlightCount > 0) this.#hasOverlapped = true
+    else if (this.#hasOverlapped && this.#delay.isProbeDue(start.sentAtMs)) this.#probe(connection)
+    this.#inFlightCount++
+    this.#holdsUntilMs = start.sentAtMs + maxHoldMs
+    try {
+      if (acks === 0) connection.send(apis.Produce, request)
+      else {
+        const call = connection.call(apis.Produce, request, { newestVersion, timeoutMs: Number.POSITIVE_INFINITY })
+        // A large record, or a batch that may be stored, cannot be divided to fit a slow link. It gets more time instead.
+        const limitMs = sizeBytes > this.requestBytes ? Math.min(2 * attemptMs, this.#cluster.timeoutMs) : attemptMs
+        this.#watching = this.#watching.then(() => this.#watch(connection, call, taken, limitMs))
+        response = await call
+      }
+    } catch (error) {
+      this.requestBytes = minRequestBytes // the link may have become slow
+      for (const { queue, batch } of taken) {
+        queue.onUnanswered(batch, error)
+        this.#handlers.onRetry(queue, this.#nodeId, error)
+      }
+      return
+    } finally {
+      this.#inFlightCount--
+      this.#endHold()
+    }
+    this.#resize(sizeBytes, start, attemptMs)
+    if (response === undefined) for (const { queue, batch } of taken) queue.onAcknowledged(batch, -1)
+    else this.#settle(taken, response, start.sentAtMs)
+  }
+
+  /** Goes ahead of a request on an idle connection. That request reports any failure. */
+  #probe(connection: BrokerConnection): void {
+    const { clock } = this.#cluster.platform
+    const [delay, startMs] = [this.#delay, clock.monotonic()]
+    delay.onProbe(startMs)
+    connection
+      .call(apis.Metadata, { topics: [], allowAutoTopicCreation: false }, { timeoutMs: Number.POSITIVE_INFINITY })
+      .then(
+        () => delay.noteRoundTrip(clock.monotonic() - startMs),
+        () => undefined,
+      )
+  }
+
+  /** A request should take a fifth of its attempt, at the rate at which bytes were answered while this one was under way. */
+  #resize(sizeBytes: number, start: { sentAtMs: number; answeredBytes: number }, attemptMs: number): void {
+    this.#answeredBytes += sizeBytes
+    const elapsedShare = (this.#cluster.platform.clock.monotonic() - start.sentAtMs) / (attemptMs / 5)
+    const fittingBytes = (this.#answeredBytes - start.answeredBytes) / elapsedShare
+    // A small request with a quick answer shows only that the link is at least so fast.
+    const leastBytes = elapsedShare > 1 ? minRequestBytes : this.requestBytes
+    this.requestBytes = Math.min(maxRequestBytes, Math.max(leastBytes, fittingBytes))
+  }
+
+  /** A broker answers in order. So only the oldest request is timed, and only for it are other brokers asked. */
+  #watch(
+    connection: BrokerConnection,
+    call: Promise<unknown>,
+    taken: readonly TakenBatch[],
+    timeoutMs: number,
+  ): Promise<void> {
+    const expectedMs = Math.max(0, this.#throttleEndMs - this.#cluster.platform.clock.monotonic())
+    const role = { partitions: taken.map(({ queue }) => queue) }
+    return watchCall(this.#cluster, call, {
+      connection,
+      nodeId: this.#nodeId,
+      role,
+      subject: 'Produce',
+      timeoutMs,
+      expectedMs,
+    })
+  }
+
+  #settle(taken: readonly TakenBatch[], { responses, throttleTimeMs }: ProduceResponse, sentAtMs: number): void {
+    const { clock, timers } = this.#cluster.platform
+    // A refusal comes without a sync.
+    if (responses[0]?.partitionResponses[0]?.errorCode === ErrorCode.NONE)
+      this.#delay.noteProduced(clock.monotonic() - sentAtMs)
+    if (throttleTimeMs > 0) {
+      this.#throttledUntilMs = clock.monotonic() + throttleTimeMs
+      timers.set(throttleTimeMs + 1, () => this.#handlers.onChange())
+    }
+    const nowMs = this.#cluster.awake.clock.monotonic()
+    const answers = new Map(
+      responses.map(({ name, partitionResponses }) => [
+        name,
+        new Map(partitionResponses.map((each) => [each.index, each])),
+      ]),
+    )
+    for (const { queue, batch } of taken) {
+      const answer = answers.get(queue.topic)?.get(queue.partition)
+      // As in Java's producer: an earlier attempt has stored the batch, at an offset that the broker no longer knows.
+      if (answer?.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && batch.mayBeStored) {
+        queue.onAcknowledged(batch, -1)
+        continue
+      }
+      if (answer?.errorCode === ErrorCode.NONE) {
+        this.#progressAtMs = nowMs
+        queue.onAcknowledged(batch, answer.baseOffset)
+        continue
+      }
+      const errorCode = answer?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const error = new RequestRefusedError(`Records to ${partitionName(queue)}`, errorCode, answer?.errorMessage)
+      const badIndexes = answer?.recordErrors.map(({ batchIndex }) => batchIndex) ?? []
+      if (queue.onRefused(batch, error, badIndexes)) this.#handlers.onRetry(queue, this.#nodeId, error)
+    }
+  }
+}

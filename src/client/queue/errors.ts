@@ -1,0 +1,20 @@
+import { RookeryError } from '../../foundation/base/index.ts'
+import { describeForPrograms } from '../engine/index.ts'
+
+/** A problem of a queue or a worker, as opposed to an exception of a handler. */
+export class QueueError extends RookeryError {
+  /** `CONFIG_INVALID`, `LOCK_LOST` and the like, or the name of the broker's error: `GROUP_AUTHORIZATION_FAILED`. */
+  readonly code: string
+
+  constructor(code: string, message: string, options?: { cause?: unknown }) {
+    super(message, options)
+    this.code = code
+  }
+}
+
+/** Converts a fault of the client. A bug is returned as it is. */
+export function queueErrorOf(error: unknown): unknown {
+  if (error instanceof QueueError || !(error instanceof RookeryError)) return error
+  const { code, message } = describeForPrograms(error)
+  return new QueueError(code, message, { cause: error })
+}

@@ -1,0 +1,110 @@
+import { jobHeaders, maxTimerMs } from '../../foundation/base/index.ts'
+import { exposeHeaders, lastHeader } from '../../foundation/protocol/index.ts'
+import { check, type Failure, failureOf } from '../engine/index.ts'
+import type { Delivery } from '../engine/share/index.ts'
+import { QueueError } from './errors.ts'
+import { invalid } from './options.ts'
+import type { Job } from './types.ts'
+
+/** The end of a handler. `waitMs` is from `job.retryAfter`. */
+export type JobEnd =
+  | { readonly outcome: 'accept' }
+  | { readonly outcome: 'reject'; readonly failure: Failure }
+  | { readonly outcome: 'release'; readonly failure: Failure; readonly waitMs: number | undefined }
+
+/** A job, and the worker's side of it. */
+export class RunningJob {
+  readonly job: Job
+  /** Created on demand, because most handlers never read the signal. */
+  #controller: AbortController | undefined
+  #rejection: { readonly reason: unknown } | undefined
+  #waitMs: number | undefined
+  #hasEnded = false
+
+  constructor({ record, deliveryCount, facts }: Delivery) {
+    const { topic, partition, offset, timestamp, key, value, headers } = record
+    const signal = () => this.#abortController.signal
+    const header = (name: string) => lastHeader(headers, name)?.value?.toString()
+    // Closures, so that a handler can destructure its job.
+    this.job = {
+      topic,
+      partition,
+      offset,
+      timestamp,
+      key,
+      value,
+      headers: [],
+      deliveryCount,
+      attempt: facts === undefined ? deliveryCount : facts.attempts + 1,
+      get id() {
+        return header(jobHeaders.id)
+      },
+      get dueAt() {
+        const dueMs = Number(header(jobHeaders.dueAt))
+        return new Date(Number.isNaN(dueMs) ? timestamp : dueMs)
+      },
+      get keyText() {
+        return key?.toString() ?? null
+      },
+      get valueText() {
+        return value?.toString() ?? null
+      },
+      get signal() {
+        return signal()
+      },
+      json: () => JSON.parse(value?.toString() ?? 'null'),
+      header,
+      reject: (reason) => this.#reject(reason),
+      retryAfter: (waitMs) => this.#retryAfter(waitMs),
+    }
+    exposeHeaders(this.job, headers)
+  }
+
+  /** Has no effect after the handler has ended. */
+  abort(reason: unknown): void {
+    if (!this.#hasEnded) this.#abortController.abort(reason)
+  }
+
+  end(failure: { readonly error: unknown } | undefined): JobEnd {
+    this.#hasEnded = true
+    const waitMs = this.#waitMs
+    if (this.#rejection !== undefined) {
+      return {
+        outcome: 'reject',
+        failure: failureOf(this.#rejection.reason ?? failure?.error, 'job.reject() was called'),
+      }
+    }
+    if (failure === undefined && waitMs === undefined) return { outcome: 'accept' }
+    const fallback =
+      failure === undefined ? 'job.retryAfter() was called in the last delivery' : 'The handler has thrown'
+    return { outcome: 'release', failure: failureOf(failure?.error, fallback), waitMs }
+  }
+
+  get #abortController(): AbortController {
+    this.#controller ??= new AbortController()
+    return this.#controller
+  }
+
+  #reject(reason: unknown): void {
+    if (this.#mayDecide('reject')) this.#rejection = { reason }
+  }
+
+  #retryAfter(waitMs: number): void {
+    const isValid = typeof waitMs === 'number' && waitMs >= 0 && waitMs <= maxTimerMs
+    if (!isValid) throw invalid(check('The wait of job.retryAfter()', waitMs, false, `0 to ${maxTimerMs} milliseconds`))
+    if (this.#mayDecide('retryAfter')) this.#waitMs = waitMs
+  }
+
+  /** A handler that was left behind at its timeout is not at fault, so its call is only ignored. */
+  #mayDecide(method: string): boolean {
+    if (!this.#hasEnded) return true
+    if (this.#controller?.signal.aborted === true) return false
+    const message = `job.${method}() was called after the handler of ${jobName(this.job)} had ended. Is an await missing?`
+    throw new QueueError('JOB_ENDED', message)
+  }
+}
+
+/** `emails-0@17` */
+export function jobName({ topic, partition, offset }: Job): string {
+  return `${topic}-${partition}@${offset}`
+}

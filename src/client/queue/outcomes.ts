@@ -1,0 +1,112 @@
+import { messageOf } from '../../foundation/base/index.ts'
+import type { Platform } from '../../foundation/platform/index.ts'
+import type { Failure } from '../engine/index.ts'
+import type { Delivery, ShareConsumer } from '../engine/share/index.ts'
+import { jobBackoffMs, retryOptionsOf } from './backoff.ts'
+import type { DeadLetterWriter } from './dead-letter-writer.ts'
+import { QueueError, queueErrorOf } from './errors.ts'
+import type { GroupSettings } from './group-settings.ts'
+import type { Intake } from './intake.ts'
+import { type JobEnd, jobName } from './job.ts'
+import type { Job, RetryOptions } from './types.ts'
+
+interface OutcomeParts {
+  readonly platform: Pick<Platform, 'random' | 'timers'>
+  readonly options: RetryOptions
+  readonly consumer: Pick<ShareConsumer, 'setExtraCapacity'>
+  readonly intake: Intake
+  readonly settings: GroupSettings
+  readonly report: (error: QueueError, job: Job) => void
+}
+
+/** Locked jobs that wait for a retry outside `concurrency`. It is half of a partition's default limit of locks. */
+const maxWaitingJobs = 1000
+
+/** Turns the end of a handler into the job's next state. */
+export class Outcomes {
+  deadLetters: DeadLetterWriter | undefined
+  readonly #parts: OutcomeParts
+  /** For each locked job that waits for its retry, the function that ends the wait. */
+  readonly #waiting = new Set<() => void>()
+  #isStopping = false
+
+  constructor(parts: OutcomeParts) {
+    this.#parts = parts
+  }
+
+  async settle(delivery: Delivery, job: Job, end: JobEnd): Promise<void> {
+    const { intake, options, platform, report } = this.#parts
+    if (end.outcome !== 'release') {
+      // A rejection shows a working handler too.
+      intake.onSuccess()
+      return end.outcome === 'accept' ? delivery.settle('done') : await this.#fail(delivery, job, end.failure, 'reject')
+    }
+    const retry = retryOptionsOf(job, options, (problem) =>
+      report(new QueueError('HEADER_INVALID', `Job ${jobName(job)} has the header ${problem}`), job),
+    )
+    const waitMs = end.waitMs ?? jobBackoffMs(retry, job.attempt, platform.random.float())
+    const outageWaitMs = end.waitMs === undefined ? intake.onFailure(job.deliveryCount === 1) : undefined
+    const { facts } = delivery
+    if (facts === undefined)
+      return await this.#retryLocked(delivery, job, end.failure, retry, Math.max(waitMs, outageWaitMs ?? 0))
+    if (end.waitMs !== undefined) return delivery.settle('postpone', waitMs)
+    if (outageWaitMs !== undefined) return delivery.settle('postpone', Math.max(waitMs, outageWaitMs))
+    if (job.attempt < (retry.attempts ?? facts.deliveryLimit)) return delivery.settle('retry', waitMs)
+    await this.#fail(delivery, job, end.failure, 'exhausted')
+  }
+
+  /** Releases the locked jobs that wait for a retry. */
+  stop(): void {
+    this.#isStopping = true
+    for (const endWait of this.#waiting) endWait()
+  }
+
+  /** Kafka has no delayed release. So the job stays locked, its slot is lent to another, and each delivery is an attempt. */
+  async #retryLocked(
+    delivery: Delivery,
+    job: Job,
+    failure: Failure,
+    retry: RetryOptions,
+    waitMs: number,
+  ): Promise<void> {
+    const { settings, consumer, platform, report } = this.#parts
+    const { attempts = Number.POSITIVE_INFINITY } = retry
+    // The limit may have been raised. Only the decision to give up is worth waiting for the answer.
+    const refreshing = settings.refresh()
+    if (job.attempt >= settings.deliveryLimit) await refreshing
+    if (job.attempt >= settings.deliveryLimit) {
+      if (job.attempt < (retry.attempts ?? 0)) {
+        const message = `Job ${jobName(job)} has failed after ${job.attempt} of ${attempts} attempts. This broker stores no retries, so share.delivery.count.limit ends them`
+        report(new QueueError('ATTEMPTS_LIMITED', message), job)
+      }
+      return await this.#fail(delivery, job, failure, 'exhausted')
+    }
+    if (job.attempt >= attempts) return await this.#fail(delivery, job, failure, 'reject')
+    if (waitMs > 0 && !this.#isStopping && !delivery.isLost) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = platform.timers.set(waitMs, resolve)
+      // The job only comes back sooner, so this is not reported.
+      delivery.onLost = () => resolve()
+      this.#waiting.add(resolve)
+      consumer.setExtraCapacity(Math.min(this.#waiting.size, maxWaitingJobs))
+      await promise
+      timer.cancel()
+      this.#waiting.delete(resolve)
+      consumer.setExtraCapacity(Math.min(this.#waiting.size, maxWaitingJobs))
+    }
+    delivery.settle('release')
+  }
+
+  /** `otherwise` leaves the dead letter to the broker, if the group has a topic for it. */
+  async #fail(delivery: Delivery, job: Job, failure: Failure, otherwise: 'reject' | 'exhausted'): Promise<void> {
+    if (this.deadLetters === undefined) return delivery.settle(otherwise)
+    try {
+      await this.deadLetters.write(job, failure)
+      delivery.settle('failed')
+    } catch (cause) {
+      const text = `The dead letter of ${jobName(job)} is left to the broker, without the error's text: ${messageOf(queueErrorOf(cause))}`
+      this.#parts.report(new QueueError('DEAD_LETTER_FAILED', text, { cause }), job)
+      delivery.settle('reject')
+    }
+  }
+}

@@ -1,0 +1,132 @@
+import type { AnyJson, ConnectOptions, ConsumerStatus, ReceivedRecord } from '../../foundation/base/index.ts'
+
+export interface QueueOptions extends ConnectOptions {
+  /** It is created if it is missing and the broker creates topics automatically. */
+  readonly topic: string
+}
+
+/** The producing side of a queue. `Value` is the type of a job's value. */
+export interface Queue<Value = unknown> extends AsyncDisposable {
+  /** Resolves when the job is stored. A `Buffer` is sent as it is, and any other value as JSON. */
+  add(value: Value, options?: AddOptions): Promise<AddedJob>
+  /** Checks all jobs before it sends any. It is no transaction: if it rejects later, some may have been added. */
+  addMany(jobs: readonly (AddOptions & { readonly value: Value })[]): Promise<AddedJob[]>
+  /** Removes the delayed or repeated job with this id, if it is still pending. */
+  cancel(id: string): Promise<void>
+  /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
+  counts(group?: string): Promise<JobCounts>
+  /** Waits for the calls that are under way, and closes the connections. */
+  close(): Promise<void>
+}
+
+/** A count is null if the cluster does not tell it, or the user may not see it. */
+export interface JobCounts {
+  readonly waiting: number | null
+  readonly running: number | null
+  /** Delayed, repeated, or waiting for a retry. */
+  readonly scheduled: number | null
+  /** Dead letters that were not retried or discarded. Null without `deadLetters`. */
+  readonly failed: number | null
+}
+
+/** A job's own options replace the worker's. */
+export interface RetryOptions {
+  /** The job has failed after this many attempts. Default: the group's `share.delivery.count.limit`, which is 5. */
+  readonly attempts?: number | undefined
+  /**
+   * The wait after a failed attempt. It doubles each time, from `initialMs` (200) up to `maxMs` (60,000). Without this
+   * and `attempts` there are four waits of 3 s in all. `false` retries at once.
+   */
+  readonly backoff?:
+    | false
+    | { readonly initialMs?: number | undefined; readonly maxMs?: number | undefined }
+    | undefined
+}
+
+export interface AddOptions extends RetryOptions {
+  /** Chooses the partition. It does not order the jobs. */
+  readonly key?: string | Uint8Array | undefined
+  readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** Becomes `job.id`. With `delay` (even 0), `at` or `repeat`, the job replaces the pending one with this id. Without them both run. Default: a unique id. */
+  readonly id?: string | undefined
+  /** Runs the job later: milliseconds, or a duration such as `'90s'` or `'1h30m'`. Needs Rookery. */
+  readonly delay?: number | string | undefined
+  /** Runs the job at a time: a date, milliseconds since 1970, or ISO 8601 with `Z` or an offset. Needs Rookery. */
+  readonly at?: Date | number | string | undefined
+  /** Runs the job at each occurrence of a cron expression. It needs an `id`, and can be declared at every start. */
+  readonly repeat?: string | undefined
+  /** The IANA time zone of `repeat`. Default: UTC. */
+  readonly zone?: string | undefined
+  /** For occurrences that still wait when the next is due: `skip` (the default) runs only the newest, and `run` runs all. */
+  readonly missed?: 'skip' | 'run' | undefined
+}
+
+export interface AddedJob {
+  readonly id: string
+}
+
+export interface WorkOptions extends ConnectOptions, RetryOptions {
+  /** One topic or several. They must exist. */
+  readonly topic: string | readonly string[]
+  /** The share group. Its workers divide the jobs among them. */
+  readonly group: string
+  /** The most jobs that run at a time. Default: 1. */
+  readonly concurrency?: number | undefined
+  /**
+   * The group's first job in a partition that it has not read before. This sets `share.auto.offset.reset` of the group.
+   * Default: that setting as it is, which is `latest` unless it was changed.
+   */
+  readonly from?: 'earliest' | 'latest' | undefined
+  /**
+   * Takes 20 new jobs that fail in a row for an outage. Until a job succeeds, the worker then begins at most 50 jobs a
+   * second, and for up to an hour their failures use no attempts. Default: false.
+   */
+  readonly slowdown?: boolean | undefined
+  /** A handler that takes longer has failed, and `job.signal` is aborted. Default: no limit. */
+  readonly jobTimeoutMs?: number | undefined
+  /** The most jobs that this worker begins in a second. Default: no limit. */
+  readonly rate?: number | undefined
+  /** Writes each failed job to the topic `dlq.GROUP`, with the error's text and stack. Sets up topic and group for that. */
+  readonly deadLetters?: boolean | undefined
+  /**
+   * Receives each exception of the handler, and a `QueueError` for each problem that the worker survives. Default: a
+   * warning of the process.
+   */
+  readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
+}
+
+/** After a return the job is done. After an exception it gets another attempt, if it has one left. */
+export type JobHandler<Value = AnyJson> = (job: Job<Value>) => unknown
+
+/** One delivery of a record. `Value` is the result type of `json`. */
+export interface Job<Value = AnyJson> extends ReceivedRecord<Value> {
+  /** The id from `add`. Undefined for a record of another producer. */
+  readonly id: string | undefined
+  /** The time for which a delayed job, or this occurrence of a repeated one, was set. Otherwise `timestamp`. */
+  readonly dueAt: Date
+  /** 1 at first. It rises when the handler throws or times out. */
+  readonly attempt: number
+  /** 1 at first. It also rises after `retryAfter`, a stop and a crash. */
+  readonly deliveryCount: number
+  /** Aborted at `jobTimeoutMs`, and when the job's lock is lost. The handler's result is ignored then, and another worker may get the job. */
+  readonly signal: AbortSignal
+  /** Marks the job as one that can never succeed. It is not delivered again, however the handler ends. */
+  reject(reason?: unknown): void
+  /** Asks for another delivery after this wait, however the handler ends. It uses no attempt. */
+  retryAfter(waitMs: number): void
+}
+
+export interface Worker extends AsyncDisposable {
+  /**
+   * The state, and the lag of the whole group. It makes no request: from the first call on, the worker reads the lag every
+   * 5 s, so that call has a lag of null.
+   */
+  status(): ConsumerStatus
+  /**
+   * Stops fetching, waits for the running jobs, and leaves the group. Jobs that
+   * still run after `timeoutMs` (default: 30,000) are aborted and go back to the group. Settles as `done` does.
+   */
+  stop(options?: { readonly timeoutMs?: number | undefined }): Promise<void>
+  /** Resolves after `stop`. Rejects with a `QueueError` if the worker cannot go on; unhandled, that ends the process. */
+  readonly done: Promise<void>
+}

@@ -1,0 +1,307 @@
+import { inspect } from 'node:util'
+import { type ConsumerStatus, Deque, messageOf, suggested } from '../../foundation/base/index.ts'
+import { type ClientPlatform, createClientPlatform, pause, type Timer } from '../../foundation/platform/index.ts'
+import type { Cluster } from '../engine/index.ts'
+import { checkNodeVersion, defaultTimeoutMs, handlerChannel, inPresentContext, statusOf } from '../engine/index.ts'
+import { type Delivery, LockLostError, ShareConsumer } from '../engine/share/index.ts'
+import { connect } from './connect.ts'
+import { DeadLetterWriter } from './dead-letter-writer.ts'
+import { QueueError, queueErrorOf } from './errors.ts'
+import { GroupProgress } from './group-progress.ts'
+import { GroupSettings } from './group-settings.ts'
+import { Intake } from './intake.ts'
+import { jobName, RunningJob } from './job.ts'
+import { Occurrences } from './occurrences.ts'
+import { checkOptions, checkStopTimeout } from './options.ts'
+import { Outcomes } from './outcomes.ts'
+import { Quarantine } from './quarantine.ts'
+import { watchForSkippedJobs } from './skipped-jobs.ts'
+import type { Job, JobHandler, Worker, WorkOptions } from './types.ts'
+import { UnsavedJobs } from './unsaved-jobs.ts'
+
+/** After handlers have blocked the event loop for this long, locks are renewed before the next one begins. */
+const maxBlockMs = 100
+/** The longest wait for a broker to take outcomes and renewals, at that point and at the timeout of a stop. */
+const maxFlushMs = 1000
+
+/**
+ * Starts a worker that calls `handler` for each job. Resolves when the worker has joined its group, and will get every
+ * job that is added from then on. Rejects with a `QueueError` if it cannot join; later it reconnects for as long as it takes.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: the type of JSON.parse
+export async function work<Value = any>(options: WorkOptions, handler: JobHandler<Value>): Promise<Worker> {
+  checkNodeVersion()
+  return await workOn(createClientPlatform(), options, handler)
+}
+
+/** @internal `work` on any platform. */
+export async function workOn(platform: ClientPlatform, options: WorkOptions, handler: JobHandler): Promise<Worker> {
+  checkOptions(options, handler)
+  return await connect(platform, options, (cluster) => new JobRunner(cluster, options, handler).start())
+}
+
+class JobRunner {
+  readonly #cluster: Cluster
+  readonly #options: WorkOptions
+  readonly #topics: readonly string[]
+  readonly #handler: JobHandler
+  readonly #progress: GroupProgress
+  readonly #consumer: ShareConsumer
+  readonly #intake: Intake
+  readonly #settings: GroupSettings
+  readonly #outcomes: Outcomes
+  readonly #quarantine: Quarantine
+  readonly #occurrences = new Occurrences()
+  readonly #unsaved = new UnsavedJobs()
+  /** Acquired jobs that have not begun. */
+  readonly #ready = new Deque<Delivery>()
+  /** Handlers that may begin now. None begins before `work` has resolved. */
+  #freeHandlers = 0
+  #isStartingJobs = false
+  /** Each job from its beginning to its outcome. */
+  readonly #running = new Set<Promise<void>>()
+  /** The jobs whose handlers run. */
+  readonly #handled = new Set<Delivery>()
+  readonly #stopTimers: Timer[] = []
+  readonly #stopTimedOut = Promise.withResolvers<void>()
+  #hasTimedOut = false
+  #isDone = false
+
+  constructor(cluster: Cluster, options: WorkOptions, handler: JobHandler) {
+    this.#cluster = cluster
+    this.#options = { ...options }
+    this.#topics = [...new Set([options.topic].flat())]
+    this.#handler = inPresentContext(traced(handler, options.group))
+    this.#progress = new GroupProgress(cluster, options.group, this.#topics)
+    this.#settings = new GroupSettings(cluster, options.group)
+    this.#intake = new Intake(cluster.platform, options, () => this.#consumer.wake())
+    this.#consumer = new ShareConsumer(cluster, {
+      groupId: options.group,
+      topics: this.#topics,
+      from: options.from,
+      capacity: options.concurrency ?? 1,
+      gate: this.#intake,
+      ignoresAssignment: true,
+      maxOutageMs: Number.POSITIVE_INFINITY,
+      onProblem: (error) => this.#report(queueErrorOf(error), undefined),
+      onNewGroup: () => this.#setUpNewGroup(),
+      onNewTopic: (topic) => this.#onNewTopic(topic),
+      onDeliveries: (deliveries) => {
+        for (const delivery of deliveries) this.#ready.pushBack(delivery)
+        void this.#startJobs()
+      },
+    })
+    this.#quarantine = new Quarantine(cluster.platform, this.#consumer, this.#intake)
+    this.#outcomes = new Outcomes({
+      platform: cluster.platform,
+      options: this.#options,
+      consumer: this.#consumer,
+      intake: this.#intake,
+      settings: this.#settings,
+      report: (error, job) => this.#report(error, job),
+    })
+  }
+
+  async start(): Promise<Worker> {
+    const { group, from, concurrency = 1 } = this.#options
+    await this.#consumer.prepare()
+    await this.#setUpGroup()
+    await this.#consumer.join().catch((error: unknown) => {
+      this.#settings.close()
+      throw error
+    })
+    const skipsNothing = from === undefined ? this.#settings.startsAtEarliest : from === 'earliest'
+    const maySkipUnasked = from === undefined && !skipsNothing
+    const findSkipped = maySkipUnasked ? await watchForSkippedJobs(this.#cluster, group, this.#topics) : undefined
+    const done = this.#run()
+    if (!skipsNothing) await Promise.race([done, this.#fixStartOffsets()])
+    const skipped = await Promise.race([done, findSkipped?.()])
+    if (skipped !== undefined) this.#report(skipped, undefined)
+    // A handler may refer to the worker, which the caller does not have yet.
+    this.#cluster.platform.timers.defer(() => {
+      this.#freeHandlers = concurrency
+      void this.#startJobs()
+    })
+    const stop: Worker['stop'] = async (options) => {
+      // `process.on('SIGTERM', worker.stop)` passes a string, which has no timeout either.
+      this.#stop(options?.timeoutMs ?? defaultTimeoutMs)
+      await done
+    }
+    return { done, stop, status: () => this.#status(), [Symbol.asyncDispose]: () => stop() }
+  }
+
+  #status(): ConsumerStatus {
+    const status = statusOf(this.#isDone ? 'stopped' : this.#consumer.state, this.#progress.read())
+    // The group always has partitions, so none means that they are not known.
+    return status.partitions.length === 0 ? { ...status, lag: null } : status
+  }
+
+  async #setUpGroup(): Promise<void> {
+    const { group, deadLetters } = this.#options
+    if (deadLetters === true) this.#outcomes.deadLetters = await DeadLetterWriter.open(this.#cluster, group)
+    await this.#settings.load()
+    const warning = await this.#settings.readCommitted(this.#topics)
+    if (warning !== undefined) this.#report(warning, undefined)
+  }
+
+  async #setUpNewGroup(): Promise<void> {
+    const { group, from } = this.#options
+    await this.#setUpGroup()
+    if (from !== undefined || this.#settings.startsAtEarliest) return
+    const message = `Group ${group} was deleted or lost, so it starts at the end again, and skips the jobs that were added meanwhile. Pass from: 'earliest' so that a new group runs them`
+    this.#report(new QueueError('JOBS_SKIPPED', message), undefined)
+  }
+
+  #onNewTopic(topic: string): void {
+    const { group, from } = this.#options
+    if (from === undefined ? this.#settings.startsAtEarliest : from === 'earliest') return
+    const command = suggested`rookery groups reset-offsets ${group} --topic ${topic} --to beginning --execute`
+    const message = `Topic ${topic} was deleted and created again, so group ${group} starts at its end, and skips the jobs that were added meanwhile. To run them, stop its workers and run \`${command}\`. Pass from: 'earliest' so that the group always runs them`
+    this.#report(new QueueError('JOBS_SKIPPED', message), undefined)
+  }
+
+  async #fixStartOffsets(): Promise<void> {
+    if ((await this.#consumer.fixStartOffsets()) || this.#isDone) return
+    const message = `Group ${this.#options.group} has not begun to read all its partitions within ${this.#cluster.timeoutMs} ms. Until it has, new jobs in them may be skipped`
+    this.#report(new QueueError('START_DELAYED', message), undefined)
+  }
+
+  async #run(): Promise<void> {
+    try {
+      await this.#consumer.run()
+      // A handler whose lock was lost may still be running.
+      await Promise.race([Promise.all(this.#running), this.#stopTimedOut.promise])
+    } catch (error) {
+      throw queueErrorOf(error)
+    } finally {
+      this.#isDone = true
+      for (const timer of this.#stopTimers) timer.cancel()
+      this.#intake.close()
+      this.#progress.close()
+      this.#settings.close()
+      this.#cluster.close()
+    }
+  }
+
+  #stop(timeoutMs: number): void {
+    checkStopTimeout(timeoutMs)
+    if (this.#isDone) return
+    this.#consumer.stop()
+    this.#outcomes.stop()
+    if (timeoutMs === Number.POSITIVE_INFINITY) return
+    const reason = `The worker was stopped, and its timeout of ${timeoutMs} ms has passed`
+    this.#setStopTimer(timeoutMs, () => this.#abort(reason))
+  }
+
+  /** Gives the unfinished jobs back. Merely closing the connection would count against them as a crash. */
+  #abort(reason: string): void {
+    this.#hasTimedOut = true
+    while (this.#ready.length > 0) this.#ready.popFront()!.settle('unstarted')
+    for (const delivery of this.#handled) {
+      const { onLost, isLost } = delivery
+      delivery.onLost = undefined
+      delivery.isLost = true
+      delivery.settle('postpone')
+      if (!isLost) onLost?.(new LockLostError(delivery.record, undefined, reason))
+    }
+    this.#stopTimedOut.resolve()
+    this.#setStopTimer(maxFlushMs, () => this.#consumer.abort(reason))
+  }
+
+  #setStopTimer(delayMs: number, onDue: () => void): void {
+    this.#stopTimers.push(this.#cluster.platform.timers.set(delayMs, onDue, { keepsAlive: true }))
+  }
+
+  async #startJobs(): Promise<void> {
+    if (this.#isStartingJobs) return
+    this.#isStartingJobs = true
+    const { clock, timers } = this.#cluster.platform
+    for (let sinceMs = clock.monotonic(); this.#freeHandlers > 0 && this.#ready.length > 0; ) {
+      const delivery = this.#ready.popFront()!
+      if (this.#unsaved.take(delivery)) {
+        delivery.onLost = () => this.#unsaved.add(delivery)
+        delivery.settle('done')
+        continue
+      }
+      const run = () => this.#runJob(delivery)
+      const job = Quarantine.isSuspect(delivery) ? this.#quarantine.admit(delivery, run) : run()
+      const ended: Promise<void> = job.then(() => void this.#running.delete(ended))
+      this.#running.add(ended)
+      // A handler may begin to compute after an await of a value that is at hand.
+      await undefined
+      const nowMs = clock.monotonic()
+      if (nowMs - sinceMs < maxBlockMs) continue
+      while (this.#consumer.isBehind && clock.monotonic() - nowMs < maxFlushMs) await pause(timers, 1)
+      sinceMs = clock.monotonic()
+    }
+    this.#isStartingJobs = false
+  }
+
+  async #runJob(delivery: Delivery): Promise<void> {
+    if (this.#hasTimedOut) return delivery.settle('unstarted')
+    const running = new RunningJob(delivery)
+    if (this.#occurrences.isSuperseded(running.job, delivery)) return delivery.settle('superseded')
+    let isDone = false
+    delivery.onLost = (error) => {
+      const reason = queueErrorOf(error)
+      if (isDone && error.wasLate) this.#unsaved.add(delivery)
+      running.abort(reason)
+      this.#report(reason, running.job)
+    }
+    this.#freeHandlers--
+    this.#handled.add(delivery)
+    let failure: { readonly error: unknown } | undefined
+    try {
+      await (delivery.isLost ? undefined : this.#callHandler(running))
+    } catch (error) {
+      failure = { error }
+      // The loss of the lock is reported already, and the handler has probably thrown because of it.
+      if (!delivery.isLost) this.#report(error, running.job)
+    }
+    const end = running.end(failure)
+    isDone = end.outcome === 'accept' && !delivery.isLost
+    this.#handled.delete(delivery)
+    this.#freeHandlers++
+    const settled = delivery.isLost ? delivery.settle('release') : this.#outcomes.settle(delivery, running.job, end)
+    if (this.#ready.length > 0) void this.#startJobs()
+    await settled
+  }
+
+  /** After `jobTimeoutMs` the handler is left behind. */
+  #callHandler(running: RunningJob): unknown {
+    const { jobTimeoutMs } = this.#options
+    if (jobTimeoutMs === undefined) return this.#handler(running.job)
+    const timeout = Promise.withResolvers<never>()
+    const timer = this.#cluster.platform.timers.set(jobTimeoutMs, () => {
+      const message = `Job ${jobName(running.job)} has not ended within jobTimeoutMs, which is ${jobTimeoutMs} ms`
+      const error = new QueueError('JOB_TIMEOUT', message)
+      timeout.reject(error)
+      running.abort(error)
+    })
+    const call = async () => await this.#handler(running.job)
+    return Promise.race([timeout.promise, call()]).finally(() => timer.cancel())
+  }
+
+  /** A failure of `onError` must not leave a job locked, or break a session. */
+  #report(error: unknown, job: Job | undefined): void {
+    const report = async () => (this.#options.onError ?? warn)(error, job)
+    report().catch((failure: unknown) => {
+      warn(error, job)
+      warn(new QueueError('ON_ERROR_FAILED', `onError has thrown: ${messageOf(failure)}`), undefined)
+    })
+  }
+}
+
+function traced(handler: JobHandler, group: string): JobHandler {
+  return (job) => {
+    if (!handlerChannel.hasSubscribers) return handler(job)
+    return handlerChannel.tracePromise(async () => await handler(job), { group, records: [job], attempt: job.attempt })
+  }
+}
+
+function warn(error: unknown, job: Job | undefined): void {
+  const type = 'RookeryQueueWarning'
+  if (error instanceof QueueError || job === undefined) process.emitWarning(messageOf(error), { type })
+  else
+    process.emitWarning(`Job ${jobName(job)} failed in delivery ${job.deliveryCount}`, { type, detail: inspect(error) })
+}

@@ -1,0 +1,196 @@
+import type { BrokerId, Uuid } from '../../../foundation/base/index.ts'
+import { topicNameError } from '../../../foundation/base/index.ts'
+import { refillSourceOf, scheduleTargetOf, withScheduleSettings } from '../../../foundation/config/index.ts'
+import { stringSizeFault } from '../../../foundation/protocol/index.ts'
+import type { MetadataImage, MetadataRecord } from '../../metadata/index.ts'
+import { newerKeyFault } from '../configs/newer-topic-keys.ts'
+import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from '../decision.ts'
+import { assignmentFault, partitionRecords } from '../placement/assignment.ts'
+import { placePartitions } from '../placement/placement.ts'
+import { refilledLeaderEpoch, refilledProducerIds } from '../recovery/skipped-counters.ts'
+import type { CreateTopicRefusal, CreateTopicRequest, CreateTopicResult } from '../requests.ts'
+import { ScheduleTargets } from './schedule-topics.ts'
+import { TieredTopics, withTieringFeature } from './tiered-topics.ts'
+
+export interface CreateTopicsContext {
+  readonly settings: ControllerSettings
+  readonly configRules: ConfigRules
+  /** Check everything, change nothing. */
+  readonly validateOnly: boolean
+  /** A fresh id for each request, in order. */
+  readonly topicIds: readonly Uuid[]
+  /** Position of the first topic's first leader in the broker ring: a non-negative integer, ideally random. */
+  readonly placementStart: number
+}
+
+interface Refusal {
+  readonly ok: false
+  readonly reason: CreateTopicRefusal
+  readonly message: string
+}
+
+type Replicas = { readonly ok: true; readonly replicas: readonly (readonly BrokerId[])[] } | Refusal
+
+/**
+ * Checks in Kafka's order, so that a request with several faults gets the answer that Kafka gives: duplicates, name,
+ * existence, counts or assignment, placement; configs before counts. Each topic is created whole or refused by itself;
+ * only a request that is too large as a whole is refused as a whole.
+ */
+export function createTopics(
+  image: MetadataImage,
+  requests: readonly CreateTopicRequest[],
+  context: CreateTopicsContext,
+): Decision<readonly CreateTopicResult[]> {
+  if (recordCount(requests, context.settings) > maxRecordsPerRequest) {
+    const message = `The request has more than ${maxRecordsPerRequest} topics, partitions and configs`
+    const results = requests.map(({ name }) => ({ ok: false, name, reason: 'policy-violation', message }) as const)
+    return { records: [], response: results }
+  }
+  const names = new Names(image, requests)
+  const records: MetadataRecord[] = []
+  const targets = new ScheduleTargets(image)
+  const tiering = new TieredTopics(image, context.configRules.tiering)
+  const response = requests.map(withScheduleDefaults).map((request, i): CreateTopicResult => {
+    const { name } = request
+    const topicId = context.topicIds[i] as Uuid
+    const refusal = names.refusalOf(name) ?? configRefusal(image, request, context.configRules, tiering, targets)
+    const placed = refusal ?? replicasOf(image, request, context.settings, context.placementStart + i)
+    if (!placed.ok) return { ...placed, name }
+    const configs = tiering.withGeneration(name, tiering.withDefault(name, validConfigsOf(request)))
+    records.push(...topicRecords(image, { ...request, configs }, topicId, placed.replicas))
+    const replicationFactor = placed.replicas[0]?.length ?? 0
+    return { ok: true, name, topicId, partitionCount: placed.replicas.length, replicationFactor }
+  })
+  const refilled = response.find((result, i) => result.ok && refillSourceOf(requests[i]!.configs) !== undefined)
+  if (refilled?.ok) records.unshift(...refilledProducerIds(image, refilled.topicId))
+  return { records: context.validateOnly ? [] : withTieringFeature(image, records), response }
+}
+
+/** Counts the records that the requests would produce, without allocating them. */
+function recordCount(requests: readonly CreateTopicRequest[], settings: ControllerSettings): number {
+  let count = 0
+  for (const { partitionCount, assignments, configs } of requests) {
+    const partitions = partitionCount === -1 ? settings.defaultPartitionCount : Math.max(partitionCount, 0)
+    count += 1 + configs.size + (assignments === undefined ? partitions : assignments.size)
+  }
+  return count
+}
+
+/** Checks that new topic names are valid and free. */
+class Names {
+  readonly #image: MetadataImage
+  readonly #counts = new Map<string, number>()
+
+  constructor(image: MetadataImage, requests: readonly CreateTopicRequest[]) {
+    this.#image = image
+    for (const { name } of requests) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  }
+
+  refusalOf(name: string): Refusal | undefined {
+    if ((this.#counts.get(name) ?? 0) > 1) return refuse('invalid-request', `Topic ${name} is in the request twice`)
+    const fault = topicNameError(name)
+    if (fault !== undefined) return refuse('invalid-topic', fault)
+    if (this.#image.topics.byName(name) !== undefined) return refuse('topic-exists', `Topic ${name} already exists`)
+    // Two new names of one request may collide, as in Kafka: it is only metrics that they share.
+    const other = this.#image.topics.collidingWith(name)
+    if (other === undefined) return undefined
+    return refuse('invalid-topic', `Topic ${name} collides with ${other}: '.' and '_' are the same in metrics`)
+  }
+}
+
+/** Clients hash keys differently, so only a single partition is sure to keep an id in one place. */
+function withScheduleDefaults(request: CreateTopicRequest): CreateTopicRequest {
+  if (scheduleTargetOf(request.configs) === undefined) return request
+  const usesDefault = request.partitionCount === -1 && (request.assignments?.size ?? 0) === 0
+  const configs = withScheduleSettings(request.configs, { isNew: true })
+  return { ...request, configs, partitionCount: usesDefault ? 1 : request.partitionCount }
+}
+
+function configRefusal(
+  image: MetadataImage,
+  request: CreateTopicRequest,
+  rules: ConfigRules,
+  tiering: TieredTopics,
+  targets: ScheduleTargets,
+): Refusal | undefined {
+  const { name, configs } = request
+  const message =
+    rules.topicFault(configs)?.message ??
+    [...configs].map(([key, text]) => stringSizeFault(key, text)).find(Boolean) ??
+    newerKeyFault(image, configs.keys()) ??
+    tiering.errorOf(name, validConfigsOf(request)) ??
+    targets.admit(name, configs)
+  return message === undefined ? undefined : refuse('invalid-config', message)
+}
+
+/** For a request that has passed `topicFault`, which refuses null. */
+function validConfigsOf({ configs }: CreateTopicRequest): ReadonlyMap<string, string> {
+  return configs as ReadonlyMap<string, string>
+}
+
+function replicasOf(
+  image: MetadataImage,
+  request: CreateTopicRequest,
+  settings: ControllerSettings,
+  start: number,
+): Replicas {
+  const { partitionCount, replicationFactor, assignments } = request
+  if (assignments !== undefined && assignments.size > 0) {
+    if (replicationFactor !== -1)
+      return refuse('invalid-request', 'With an assignment the replication factor must be -1')
+    if (partitionCount !== -1)
+      return refuse('invalid-request', 'With an assignment the number of partitions must be -1')
+    return assignedReplicas(image, assignments)
+  }
+  if (replicationFactor < -1 || replicationFactor === 0) {
+    return refuse('invalid-replication-factor', `Replication factor ${replicationFactor}: expected 1 or more, or -1`)
+  }
+  if (partitionCount < -1 || partitionCount === 0) {
+    return refuse('invalid-partitions', `Number of partitions ${partitionCount}: expected 1 or more, or -1`)
+  }
+  const partitions = partitionCount === -1 ? settings.defaultPartitionCount : partitionCount
+  const factor = replicationFactor === -1 ? settings.defaultReplicationFactor : replicationFactor
+  const placement = placePartitions(image, partitions, factor, start)
+  return placement.ok ? placement : refuse('invalid-replication-factor', placement.message)
+}
+
+function assignedReplicas(image: MetadataImage, assignments: ReadonlyMap<number, readonly BrokerId[]>): Replicas {
+  let factor: number | undefined
+  for (const [partition, replicas] of assignments) {
+    const fault = assignmentFault(image, replicas, factor)
+    if (fault !== undefined) return refuse('invalid-replica-assignment', `Partition ${partition}: ${fault}`)
+    factor = replicas.length
+  }
+  const replicas = []
+  for (let partition = 0; partition < assignments.size; partition++) {
+    const assigned = assignments.get(partition)
+    if (assigned === undefined) {
+      return refuse(
+        'invalid-replica-assignment',
+        `Partitions must be numbered from 0 without gaps; ${partition} is missing`,
+      )
+    }
+    replicas.push(assigned)
+  }
+  return { ok: true, replicas }
+}
+
+function topicRecords(
+  image: MetadataImage,
+  { name, configs }: CreateTopicRequest,
+  topicId: Uuid,
+  replicasByPartition: readonly (readonly BrokerId[])[],
+): MetadataRecord[] {
+  const records: MetadataRecord[] = [{ type: 'Topic', name, topicId }]
+  for (const [key, value] of configs) {
+    records.push({ type: 'Config', resourceType: 'topic', resourceName: name, key, value })
+  }
+  const refill = refillSourceOf(configs)
+  const leaderEpoch = refill && refilledLeaderEpoch(refill.leaderEpoch)
+  records.push(...partitionRecords(image, topicId, 0, replicasByPartition, leaderEpoch))
+  return records
+}
+
+function refuse(reason: CreateTopicRefusal, message: string): Refusal {
+  return { ok: false, reason, message }
+}

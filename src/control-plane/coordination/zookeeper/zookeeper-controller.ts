@@ -1,0 +1,264 @@
+import type { BrokerId } from '../../../foundation/base/index.ts'
+import {
+  type Clock,
+  type MemoryLimits,
+  pauseUnlessAborted,
+  type Random,
+  type Timers,
+} from '../../../foundation/platform/index.ts'
+import type { AuditLog, Logger, Metrics } from '../../../foundation/telemetry/index.ts'
+import {
+  ActiveController,
+  type BrokerHeartbeat,
+  type BrokerRegistration,
+  type BrokerRun,
+  type ConfigRules,
+  ControllerActivation,
+  type ControllerAnswer,
+  type ControllerSettings,
+  electMissingLeaders,
+  fenceBroker,
+} from '../../controller/index.ts'
+import { imageOfSnapshot, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
+import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
+import { AdminZnodes } from './admin-znodes.ts'
+import { FencedWriter, type Mandate } from './fenced-writer.ts'
+import { askIfStorable } from './large-changes.ts'
+import { type LiveBrokers, readLiveBrokers } from './live-brokers.ts'
+import { MetadataFeed } from './metadata-feed.ts'
+import { acrossReconnects, serialized } from './retries.ts'
+import { loadZnodes } from './znode-loader.ts'
+import { ZnodeSink } from './znode-sink.ts'
+import { ZnodeError } from './znodes.ts'
+
+export interface ZooKeeperControllerOptions {
+  readonly platform: {
+    readonly clock: Clock
+    readonly timers: Timers
+    readonly random: Random
+    readonly memory?: MemoryLimits
+  }
+  readonly logger: Logger
+  readonly audit: AuditLog
+  readonly metrics?: Metrics
+  readonly brokerId: BrokerId
+  readonly clusterId: string
+  readonly controller: ControllerSettings
+  readonly configRules: ConfigRules
+  /** `broker.session.timeout.ms`. It only paces the controller's periodic work. */
+  readonly sessionTimeoutMs: number
+  readonly leaderBalanceIntervalMs?: number | undefined
+}
+
+interface ControllerListener {
+  /** The feed has news, or the controller became active. */
+  onChange(): void
+  /** The controller cannot go on, and must be stopped. */
+  onError(error: unknown): void
+}
+
+type Answer<Kind extends ControllerRequestKind> = ControllerAnswer<ControllerRequests[Kind]['response']>
+type Overrides = {
+  readonly [Kind in ControllerRequestKind]?: (
+    request: ControllerRequests[Kind]['request'],
+    active: ActiveController,
+  ) => Answer<Kind> | Promise<Answer<Kind>>
+}
+
+export const notController = { ok: false, reason: 'not-controller', mayBeStored: false } as const
+
+/** Entry indexes start at a multiple of this, so they grow across controllers without being stored. */
+const entriesPerEpoch = 2 ** 32
+const reloadMs = 5000
+
+/** The controller of one controller epoch. It loads the znodes, and is then active until it is stopped. */
+export class ZooKeeperController implements ControllerChannel {
+  readonly feed: MetadataFeed
+  readonly #mandate: Mandate
+  readonly #options: ZooKeeperControllerOptions
+  readonly #listener: ControllerListener
+  readonly #logger: Logger
+  readonly #writer: FencedWriter
+  readonly #stopping = new AbortController()
+  #active: ActiveController | undefined
+  #live: LiveBrokers = new Map()
+
+  readonly #onError = (error: unknown): void => {
+    if (!this.#stopping.signal.aborted) this.#listener.onError(error)
+  }
+
+  /** Requests that are handled differently than in Raft mode. */
+  readonly #overrides: Overrides = {
+    // The broker retries until this controller has seen its znode.
+    registerBroker: (run: BrokerRegistration, active) =>
+      this.#live.get(run.brokerId) === run.incarnationId ? active.ask('registerBroker', run) : notController,
+    // A broker without a session stays fenced, even if its heartbeats arrive.
+    heartbeat: (beat: BrokerHeartbeat, active) =>
+      active.ask('heartbeat', { ...beat, wantFence: beat.wantFence || !this.#isAlive(beat) }),
+    createTopics: (request, active) => askIfStorable(active, this.#writer.limit, 'createTopics', request),
+    createPartitions: (request, active) => askIfStorable(active, this.#writer.limit, 'createPartitions', request),
+    alterConfigs: (request, active) => askIfStorable(active, this.#writer.limit, 'alterConfigs', request),
+    alterPartitionReassignments: (request, active) =>
+      askIfStorable(active, this.#writer.limit, 'alterPartitionReassignments', request),
+    updateFeatures: ({ updates }, active) => {
+      const changed = updates.find(({ feature, level }) => (active.loop.head?.features.get(feature) ?? 0) !== level)
+      if (changed === undefined) return answered({ ok: true })
+      const message = 'Feature levels are fixed with coordination=zookeeper'
+      return answered({ ok: false, feature: changed.feature, reason: 'invalid-update-version', message })
+    },
+    describeQuorum: () =>
+      answered({
+        leaderId: this.#options.brokerId,
+        term: this.#mandate.controllerEpoch,
+        highWatermark: 0,
+        voters: [],
+        observers: [],
+      }),
+    registerController: () => answered({ ok: false, reason: 'unsupported-version', message: noVoters.message }),
+    addVoter: () => answered(noVoters),
+    updateVoter: () => answered(noVoters),
+    removeVoter: () => answered(noVoters),
+  }
+
+  constructor(mandate: Mandate, options: ZooKeeperControllerOptions, listener: ControllerListener) {
+    this.#mandate = mandate
+    this.#options = options
+    this.#listener = listener
+    this.#logger = options.logger.child({ controllerEpoch: mandate.controllerEpoch })
+    this.#writer = new FencedWriter(mandate, options.platform.clock)
+    this.feed = new MetadataFeed(options.platform)
+  }
+
+  get isActive(): boolean {
+    return this.#active !== undefined
+  }
+
+  start(): void {
+    const { signal } = this.#stopping
+    this.#logger.info({}, 'controller elected')
+    let loaded: MetadataImage | undefined
+    const refresh: () => void = serialized(async () => {
+      loaded ??= await this.#load()
+      if (loaded === undefined || signal.aborted) return
+      this.#live = await readLiveBrokers(this.#mandate.session, refresh)
+      if (signal.aborted) return
+      if (this.#active === undefined) this.#activate(loaded)
+      else this.#fenceDeadBrokers()
+    }, this.#onError)
+    refresh()
+  }
+
+  stop(): void {
+    this.#logger.info({}, 'no longer the controller')
+    this.#active = undefined
+    this.#stopping.abort()
+    this.feed.close()
+  }
+
+  async ask<Kind extends ControllerRequestKind>(
+    kind: Kind,
+    request: ControllerRequests[Kind]['request'],
+  ): Promise<Answer<Kind>> {
+    const active = this.#active
+    if (active === undefined || this.#mandate.session.state !== 'connected') return notController
+    const override: Overrides[Kind] = this.#overrides[kind]
+    // The overrides cover all requests that are no decisions, but the compiler cannot see that.
+    return await (override === undefined ? (active as ControllerChannel).ask(kind, request) : override(request, active))
+  }
+
+  /** Waits for an operator to repair a damaged znode, while the brokers go on serving. Undefined once stopped. */
+  async #load(): Promise<MetadataImage | undefined> {
+    const { session, controllerEpoch } = this.#mandate
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      try {
+        const { records, repairs } = await acrossReconnects(() => loadZnodes(session, controllerEpoch))
+        // A successor may have written during the reads. Its changes must not be published in part.
+        await this.#writer.write([[this.#writer.fence], ...repairs])
+        return imageOfSnapshot(records, controllerEpoch * entriesPerEpoch, controllerEpoch)
+      } catch (error) {
+        if (!(error instanceof ZnodeError)) throw error
+        this.#logger.error({ reason: error.message }, 'controller state cannot be loaded')
+        await pauseUnlessAborted(this.#options.platform.timers, reloadMs, signal)
+      }
+    }
+    return undefined
+  }
+
+  #activate(image: MetadataImage): void {
+    const { controller: settings } = this.#options
+    const shared = { writer: this.#writer, onError: this.#onError }
+    const sink = new ZnodeSink({
+      ...shared,
+      image,
+      onStored: (records, stored) => {
+        const partitions = records.filter(
+          (record) => record.type === 'PartitionChange' && record.leader !== undefined,
+        ).length
+        if (partitions > 0) this.#logger.info({ partitions }, 'leaders stored')
+        this.feed.publish(stored, records)
+        this.#listener.onChange()
+        activation.onStored(stored.index)
+        admin.onStored()
+      },
+    })
+    const active = new ActiveController({
+      ...this.#options,
+      sink,
+      settings,
+      localBrokerId: undefined,
+      liveness: { isAlive: (run) => this.#isAlive(run), expired: (runs) => runs.filter((run) => !this.#isAlive(run)) },
+      onFault: this.#onError,
+    })
+    const activation = new ControllerActivation(active, this.#options)
+    this.#stopping.signal.addEventListener('abort', () => {
+      sink.close()
+      activation.end()
+    })
+    this.#logger.info({ topics: image.topics.size }, 'controller state loaded')
+    this.#active = active
+    activation.begin(image.term, image)
+    this.#fenceDeadBrokers()
+    this.#decide((head) => electMissingLeaders(head, settings))
+    const admin = new AdminZnodes({
+      ...shared,
+      session: this.#mandate.session,
+      controller: active,
+      logger: this.#logger,
+      audit: this.#options.audit,
+    })
+    this.feed.publish(image)
+    this.#listener.onChange()
+  }
+
+  #isAlive({ brokerId }: BrokerRun): boolean {
+    const run = this.#active?.loop.head?.cluster.broker(brokerId)
+    return run !== undefined && this.#live.get(brokerId) === run.incarnationId
+  }
+
+  #fenceDeadBrokers(): void {
+    const dead = [...(this.#active?.loop.head?.cluster.brokers() ?? [])].filter(
+      (run) => !run.fenced && !this.#isAlive(run),
+    )
+    // The last one fenced stays in the ISR. Restarted brokers go first, since they may have lost unsynced records.
+    dead.sort((a, b) => Number(this.#live.has(b.brokerId)) - Number(this.#live.has(a.brokerId)))
+    for (const { brokerId } of dead) {
+      this.#logger.info({ brokerId }, 'broker znode gone, fencing it')
+      this.#decide((head) => fenceBroker(head, brokerId, this.#options.controller))
+    }
+  }
+
+  #decide(recordsFor: (head: MetadataImage) => readonly MetadataRecord[]): void {
+    this.#active?.loop.submit((head) => ({ records: recordsFor(head), response: undefined })).catch(this.#onError)
+  }
+}
+
+const noVoters = {
+  ok: false,
+  reason: 'no-transport',
+  message: 'A cluster with coordination=zookeeper has no voters',
+} as const
+
+function answered<const Response>(response: Response): ControllerAnswer<Response> {
+  return { ok: true, index: 0, response }
+}

@@ -1,0 +1,18 @@
+import type { Offset } from '../../foundation/base/index.ts'
+import type { TopicConfig } from '../../foundation/config/index.ts'
+import type { KnownOffsets } from './directory/known-offsets.ts'
+import type { DoubtReason } from './directory/replica-marks.ts'
+import type { LogEnvironment } from './environment.ts'
+
+export interface LoadOptions extends KnownOffsets {
+  readonly environment: LogEnvironment
+  /** The partition's folder. */
+  readonly directory: string
+  readonly config: TopicConfig
+  /** The log was closed cleanly, so the load trusts its files and reads only its end. */
+  readonly isClean: boolean
+  /** Base offset of a segment that is checked even if it lies below the recovery point. */
+  readonly checkFrom?: Offset | undefined
+  /** Called before anything is cut or removed, if records from `endOffset` on may be lost. For `gapOffset`, see `CheckedSegment`. */
+  doubt(reason: DoubtReason, endOffset: Offset, gapOffset?: Offset): Promise<void>
+}

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest'
+import { inTurns, writeInTurns } from '../../../../../src/broker/api/limits/in-turns.ts'
+import { ConnectionClosedError, LoopScheduler } from '../../../../../src/foundation/network/index.ts'
+import { ManualTime } from '../../../foundation/network/memory-network.ts'
+
+const time = new ManualTime()
+const connect = (timers = time.timers) => ({
+  connection: { loop: new LoopScheduler({ clock: time.clock, timers }).open('10.0.0.9') },
+})
+
+test('many are answered in their order, and others get their turn in between', async () => {
+  const asked = Array.from({ length: 2100 }, (_, i) => i)
+  let turns = 0
+  let inFlight = 0
+  let most = 0
+  const answered = inTurns(asked, connect(), async (each) => {
+    time.nowMs += 0.02
+    most = Math.max(most, ++inFlight)
+    await Promise.resolve()
+    inFlight--
+    return each * 2
+  })
+  let isOver = false
+  const over = answered.finally(() => {
+    isOver = true
+  })
+  while (!isOver) {
+    turns++
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  await over
+  expect(await answered).toEqual(asked.map((each) => each * 2))
+  expect(turns).toBeGreaterThanOrEqual(4)
+  expect(most).toBeLessThanOrEqual(500)
+})
+
+test('few are answered in the turn in which they can be', async () => {
+  const refuse = connect({ ...time.timers, defer: () => expect.unreachable('no turn is given up') })
+  expect(await inTurns([1, 2, 3], refuse, (each) => -each)).toEqual([-1, -2, -3])
+})
+
+test('a fault of one is the fault of all', async () => {
+  const asked = Array.from({ length: 1000 }, (_, i) => i)
+  const fail = (each: number) => (each === 700 ? Promise.reject(new Error('700')) : each)
+  await expect(inTurns(asked, connect(), fail)).rejects.toThrow('700')
+})
+
+test('a read ends with its connection, and a write goes on', async () => {
+  const asked = Array.from({ length: 2000 }, (_, i) => i)
+  const context = connect()
+  let readCount = 0
+  const [read, written] = [inTurns(asked, context, () => readCount++), writeInTurns(asked, context, (each) => each)]
+  context.connection.loop.close()
+  await expect(read).rejects.toThrow(ConnectionClosedError)
+  expect(readCount).toBe(500)
+  expect(await written).toEqual(asked)
+})

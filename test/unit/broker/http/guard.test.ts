@@ -1,0 +1,76 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import { expect, test, vi } from 'vitest'
+import { Guard, type GuardOptions } from '../../../../src/broker/http/guard.ts'
+import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
+
+function guardOf(options: Partial<GuardOptions> = {}): Guard {
+  return new Guard({
+    mode: 'auto',
+    password: undefined,
+    secret: undefined,
+    host: 'localhost',
+    boundAddress: '127.0.0.1',
+    restrictsClients: () => false,
+    clock: { monotonic: () => 0 },
+    logger: silentLogger,
+    ...options,
+  })
+}
+
+/** The status for the console and for the metrics. */
+function statuses(guard: Guard, headers: IncomingHttpHeaders = {}, address = 'one'): number[] {
+  const visitor = { headers: { host: 'localhost:1', ...headers }, address, knowsSecret: false }
+  return (['console', 'metrics'] as const).map((area) => guard.refusal(area, visitor)?.status ?? 200)
+}
+
+const exposed = { host: '::', boundAddress: '::' }
+const consoleOff = 'metrics have no password, and the console is off'
+
+test.each<[string, Partial<GuardOptions>, number[], string?]>([
+  ['loopback', {}, [200, 200]],
+  ['turned off', { mode: 'off' }, [403, 200]],
+  ['every address', exposed, [403, 200], consoleOff],
+  [
+    'every address, opened to all',
+    { ...exposed, mode: 'read-only' },
+    [200, 200],
+    'console and metrics have no password',
+  ],
+  ['every address with a password', { ...exposed, password: 'p' }, [401, 401]],
+  ['a secured node', { restrictsClients: () => true, mode: 'read-write' }, [403, 200], consoleOff],
+  ['a secret address', { secret: 's' }, [403, 403]],
+])('an anonymous visitor: %s', (_name, options, expected, warning) => {
+  const warn = vi.fn()
+  const guard = guardOf({ ...options, logger: { ...silentLogger, warn } })
+  guard.logExposure()
+  expect(statuses(guard)).toEqual(expected)
+  expect(warn.mock.lastCall?.[1]).toBe(warning)
+})
+
+test.each<[IncomingHttpHeaders, number]>([
+  [{ host: '[::1]:1' }, 200],
+  [{ host: 'localhost.example:1' }, 403],
+  [{ host: '' }, 403],
+  [{ origin: 'http://localhost:1' }, 200],
+  [{ origin: 'http://localhost:2' }, 403],
+  [{ origin: 'null' }, 403],
+  [{ 'sec-fetch-site': 'same-site', 'sec-fetch-dest': 'script' }, 403],
+  [{ 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }, 200],
+])('headers %j get %i', (headers, status) => {
+  expect(statuses(guardOf(), headers)).toEqual([status, status])
+})
+
+test('only the metrics of an exposed node are served under any name', () => {
+  expect(statuses(guardOf({ ...exposed, mode: 'read-write' }), { host: 'node.example' })).toEqual([403, 200])
+})
+
+test('an address that keeps guessing has to wait', () => {
+  let nowMs = 0
+  const guard = guardOf({ password: 'right', clock: { monotonic: () => nowMs } })
+  const right = { authorization: 'Bearer right' }
+  for (let i = 0; i < 10; i++) expect(statuses(guard, { authorization: 'Bearer wrong' })).toEqual([401, 401])
+  expect(statuses(guard, right)).toEqual([429, 429])
+  expect(statuses(guard, right, 'other')).toEqual([200, 200])
+  nowMs = 10_000
+  expect(statuses(guard, right)).toEqual([200, 200])
+})

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest'
+import { retriedListOf, scanFailed } from '../../../../../src/client/engine/admin/failed-jobs.ts'
+
+function letter(value: string | null, more: Record<string, string> = {}) {
+  const fields = { topic: 'jobs', partition: '0', offset: '3', group: 'workers', ...more }
+  const headers = Object.entries(fields).map(([name, text]) => ({
+    key: `__dlq.errors.${name}`,
+    value: Buffer.from(text),
+  }))
+  return { key: null, value: value === null ? null : Buffer.from(value), headers, timestamp: 1 }
+}
+
+async function jobsIn(...records: object[]) {
+  const scan = async (_topic: string, take: (record: never) => void) => {
+    for (const record of records) take(record as never)
+    return true
+  }
+  return (await scanFailed(scan, 'dlq.workers')).jobs
+}
+
+const [before, after] = [letter('a', { timestamp: '1' }), letter('a', { timestamp: '2' })]
+
+test("a worker's letter and the broker's letter of one job are listed once", async () => {
+  expect(await jobsIn(before, before, letter('a', { 'topic.id': 'x' }), letter(null))).toHaveLength(1)
+})
+
+test.each([
+  ['value', letter('a'), letter('b')],
+  ['timestamp', before, after],
+  ['topic id', letter(null, { 'topic.id': 'x' }), letter(null, { 'topic.id': 'y' })],
+])('two jobs at one position that differ in their %s are both listed', async (_, first, second) => {
+  const names = (await jobsIn(first, second)).map(({ name }) => name)
+  expect(names).toEqual([expect.stringMatching(/^jobs-0@3~\w{8}$/), 'jobs-0@3'])
+})
+
+test('a retry takes off only its own job, although another has got its name meanwhile', async () => {
+  const retry = retriedListOf('workers', await jobsIn(before))
+  expect((await jobsIn(before, after, retry)).map(({ letter }) => letter)).toEqual([after])
+})
+
+test('the retry record of release 0.9 takes off the job that had the name', async () => {
+  const retry = { value: Buffer.from('jobs-0@3'), headers: [{ key: '__dlq.retried', value: Buffer.from('workers') }] }
+  expect(await jobsIn(before, retry)).toEqual([])
+  expect(await jobsIn(before, after, retry)).toMatchObject([{ letter: before, name: expect.stringContaining('~') }])
+})

@@ -1,0 +1,147 @@
+import { describe, expect, test } from 'vitest'
+import { parseConfig } from '../../../../src/foundation/config/index.ts'
+
+type Variables = Record<string, string>
+const parse = (env: Variables) => parseConfig({ env })
+const clusterId = 'MkU3OEVBNTcwNTJENDM2Qk'
+
+describe('variables', () => {
+  test.each(['ROOKERY', 'ROOKERY_BOOTSTRAP', 'ROOKERY_HTTP', 'KAFKA'])(
+    'of a Kubernetes Service %s are skipped',
+    (name) => {
+      const config = parse({
+        [`${name}_SERVICE_HOST`]: '127.0.0.1',
+        [`${name}_SERVICE_PORT`]: '9092',
+        [`${name}_SERVICE_PORT_TCP_CLIENTS`]: '9092',
+        [`${name}_PORT`]: 'tcp://127.0.0.1:9092',
+        [`${name}_PORT_9092_TCP`]: 'tcp://127.0.0.1:9092',
+        [`${name}_PORT_9092_TCP_PROTO`]: 'tcp',
+        [`${name}_PORT_9092_TCP_PORT`]: '9092',
+        [`${name}_PORT_53_UDP_ADDR`]: '127.0.0.1',
+      })
+      expect(config).toMatchObject({ unused: [], warnings: [], values: parse({}).values })
+    },
+  )
+
+  test('rank ROOKERY_ over KAFKA_CFG_ over KAFKA_ over the file', () => {
+    const partitions = (env: Variables) => parseConfig({ env, file: 'num.partitions=2' }).values.numPartitions
+    expect(partitions({ KAFKA_NUM_PARTITIONS: '' })).toBe(2)
+    expect(partitions({ KAFKA_NUM_PARTITIONS: '3' })).toBe(3)
+    expect(partitions({ KAFKA_CFG_NUM_PARTITIONS: '4', KAFKA_NUM_PARTITIONS: '3' })).toBe(4)
+    expect(partitions({ ROOKERY_NUM_PARTITIONS: '5', KAFKA_CFG_NUM_PARTITIONS: '4' })).toBe(5)
+  })
+
+  test('rank the same when they use different names of one setting', () => {
+    expect(parse({ ROOKERY_NODE_ID: '2', KAFKA_BROKER_ID: '1' }).nodeId).toBe(2)
+    expect(parse({ KAFKA_CFG_NODE_ID: '0', KAFKA_BROKER_ID: '1' }).nodeId).toBe(0)
+    expect(parse({ ROOKERY_LOG_DIR: '/a', KAFKA_LOG_DIRS: '/b' }).logDirs).toEqual(['/a'])
+    const { topicDefaults } = parse({ ROOKERY_LOG_RETENTION_HOURS: '1', KAFKA_LOG_RETENTION_MS: '5' })
+    expect(topicDefaults.retentionMs).toBe(3_600_000)
+  })
+
+  test('of images and applications are skipped', () => {
+    const names = ['HEAP_OPTS', 'JMX_PORT', 'LOG4J_LOGGERS', 'BROKERS', 'TOPIC', 'PORT', 'RETENTION_MS', 'CLIENT_ID']
+    const env = Object.fromEntries(names.map((name) => [`KAFKA_${name}`, 'x']))
+    expect(parse(env)).toMatchObject({ unused: [], warnings: [] })
+  })
+
+  test.each([
+    ['KAFKA_COMPRESSION_TYPE', 'none'],
+    ['KAFKA_COMPRESSION_TYPE', 'gzip'],
+    ['KAFKA_REQUEST_TIMEOUT_MS', '30s'],
+    ['KAFKA_CONNECTIONS_MAX_IDLE_MS', '1000'],
+    ['KAFKA_FETCH_MAX_BYTES', '100'],
+    ['KAFKA_MESSAGE_MAX_BYTES', '100'],
+    ['KAFKA_SSL_TRUSTSTORE_LOCATION', '/app/ca.pem'],
+    ['KAFKA_LOG_DIR', '/app/logs'],
+    ['KAFKA_CLUSTER_ID', clusterId],
+  ])("in an application's shell: %s=%s changes nothing", (name, text) => {
+    const config = parse({ [name]: text, KAFKA_SASL_JAAS_CONFIG: 'x', KAFKA_SECURITY_PROTOCOL: 'SASL_SSL' })
+    expect(config.values).toEqual(parse({}).values)
+    expect(config.warnings).toEqual([expect.stringContaining(name)])
+    expect(config.warnings[0]).not.toContain(text)
+  })
+
+  test.each<Variables>([
+    { ROOKERY_IMAGE_LOG_DIRS: '/data' },
+    { KAFKA_LISTENERS: 'PLAINTEXT://:1' },
+    { KAFKA_NODE_ID: '1' },
+  ])('that applications use too are read beside %o', (env) => {
+    expect(parse({ ...env, KAFKA_COMPRESSION_TYPE: 'gzip' }).values.compressionType).toBe('gzip')
+  })
+
+  test('spell _ as __ and - as ___', () => {
+    expect(parse({ KAFKA_LISTENER_NAME_MY__NET_SCRAM___SHA___256_SASL_JAAS_CONFIG: 'x' }).unused).toEqual([
+      'listener.name.my_net.scram-sha-256.sasl.jaas.config',
+    ])
+  })
+
+  test('are named when their value is refused', () => {
+    expect(() => parse({ KAFKA_NUM_PARTITIONS: 'x' })).toThrow('num.partitions=x (KAFKA_NUM_PARTITIONS)')
+    expect(() => parse({ KAFKA_AUTHORIZER_CLASS_NAME: 'a.B' })).toThrow('KAFKA_AUTHORIZER_CLASS_NAME')
+    expect(() => parse({ KAFKA_CFG_LISTENERS: 'SASL_SSL://:9092' })).toThrow('ssl.keystore.location is not set')
+  })
+
+  test('KAFKA_ZOOKEEPER_CONNECT starts a single node with one warning', () => {
+    const config = parse({ KAFKA_ZOOKEEPER_CONNECT: 'zk:2181', KAFKA_ZOOKEEPER_SESSION_TIMEOUT_MS: '1' })
+    expect(config).toMatchObject({ isAlone: true, unused: [], warnings: [expect.stringContaining('no ZooKeeper')] })
+  })
+})
+
+describe('the image', () => {
+  const inImage = (env: Variables, file?: string) =>
+    parseConfig({ env: { ROOKERY_IMAGE_LOG_DIRS: '/data', ...env }, file, hostName: 'box' })
+
+  test.each<[Variables, string]>([
+    [{}, ':::9092 as localhost:9092'],
+    [{ KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://kafka:29092' }, ':::29092 as kafka:29092'],
+    [
+      {
+        KAFKA_ADVERTISED_LISTENERS: 'A://a:1, B://[::1]:2',
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'A:PLAINTEXT,B:PLAINTEXT',
+      },
+      ':::1 as a:1, :::2 as ::1:2',
+    ],
+    [{ KAFKA_LISTENERS: 'PLAINTEXT://kafka:1' }, 'kafka:1 as kafka:1'],
+    [{ KAFKA_LISTENERS: 'PLAINTEXT://0.0.0.0:1' }, '0.0.0.0:1 as null:1'],
+    [{ KAFKA_CFG_ZOOKEEPER_CONNECT: 'zk:2181' }, ':::9092 as null:9092'],
+    [{ ROOKERY_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:19092' }, ':::9092 as localhost:19092'],
+    [{ ROOKERY_LISTENERS: 'PLAINTEXT://0.0.0.0:1' }, '0.0.0.0:1 as localhost:9092'],
+  ])('with %o listens on %s', (env, expected) => {
+    const shown = inImage(env).listeners.map(
+      (it) => `${it.host}:${it.port} as ${it.advertisedHost}:${it.advertisedPort}`,
+    )
+    expect(shown.join(', ')).toBe(expected)
+  })
+
+  test('advertises its host name to the other nodes of a cluster', () => {
+    const { listeners } = inImage({
+      KAFKA_CFG_LISTENERS: 'PLAINTEXT://:9092,CONTROLLER://:9093',
+      KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLLER',
+      KAFKA_CFG_CONTROLLER_QUORUM_VOTERS: '1@a:9093,2@b:9093',
+    })
+    expect(listeners).toMatchObject([{ advertisedHost: 'box' }])
+  })
+
+  test('has a data folder that variables replace and a file does not', () => {
+    expect(inImage({ KAFKA_LOG_DIRS: '/k' }).logDirs).toEqual(['/k'])
+    expect(inImage({}, 'log.dirs=/tmp/kafka-logs')).toMatchObject({
+      logDirs: ['/data'],
+      warnings: [expect.stringContaining('set ROOKERY_LOG_DIRS')],
+    })
+  })
+
+  test('keeps the listeners of a file that names a controller listener', () => {
+    const file = 'listeners=PLAINTEXT://:1,CONTROLLER://:2\ncontroller.listener.names=CONTROLLER'
+    expect(inImage({}, file)).toMatchObject({ listeners: [{ port: 1 }], controllerListeners: [{ port: 2 }] })
+  })
+
+  test.each(['CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID'])('takes the cluster id from %s', (name) => {
+    expect(inImage({ [name]: clusterId }).values.clusterId).toBe(clusterId)
+    expect(inImage({ [name]: 'dev' })).toMatchObject({
+      values: { clusterId: null },
+      warnings: [expect.stringContaining(name)],
+    })
+    expect(parse({ CLUSTER_ID: clusterId }).values.clusterId).toBeNull()
+  })
+})
