@@ -1,11 +1,4 @@
-import {
-  assert,
-  type LeaderEpoch,
-  type Offset,
-  type ProducerEpoch,
-  type ProducerId,
-  type Uuid,
-} from '../../foundation/base/index.ts'
+import { assert, type LeaderEpoch, type Offset, type ProducerId, type Uuid } from '../../foundation/base/index.ts'
 import { offsetsTopic, type TopicConfig } from '../../foundation/config/index.ts'
 import { trustedNow } from '../../foundation/platform/index.ts'
 import { BatchView, CorruptBatchError } from '../../foundation/protocol/index.ts'
@@ -408,7 +401,7 @@ export class LocalLog implements PartitionLog {
     return this.#logState.producers.has(producerId)
   }
 
-  hasOpenTransaction(producerId: ProducerId, producerEpoch: ProducerEpoch): boolean {
+  hasOpenTransaction(producerId: ProducerId, producerEpoch: number): boolean {
     return this.#logState.producers.hasOpenTransaction(producerId, producerEpoch)
   }
 
