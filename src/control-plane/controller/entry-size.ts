@@ -8,7 +8,7 @@
 import type { Decision } from './decision.ts'
 
 /** Leaves room for the records' other fields, and for the message around the entry. */
-export const maxTextBytesPerRequest = 56 * 1024 * 1024
+const maxTextBytesPerRequest = 56 * 1024 * 1024
 
 /**
  * `decision` has one result for each element of the request. If its records are too large, every element is refused.
