@@ -1,3 +1,19 @@
+/**
+ * Uploads a leader's records to the object store, as *slices*: objects that each hold a range of batches.
+ *
+ * Kafka uploads whole segments once they are closed. With segments of 1 GiB, a quiet partition could then wait for days. Here
+ * an upload is due when a slice is full, or when its first record has waited for the copy interval, also within the active
+ * segment.
+ *
+ * An object never changes, so it may only hold records that will never be taken back. A slice therefore ends at the last stable
+ * offset at the latest. It also ends where its leader epoch ends. Say that offsets 0 to 99 are of epoch 1, and 100 to 150 of
+ * epoch 2. They become two slices. If an unclean election later gives up epoch 2, a replica can tell from the name alone that
+ * the second slice is not part of its log.
+ *
+ * Reading a slice takes several turns of the event loop, and meanwhile this replica may become a follower and truncate its log.
+ * So the leadership is checked again before the upload. After it, the store's marker is checked, so that an upload into the
+ * wrong place does not count.
+ */
 import { freeBuffer, type Offset } from '../../foundation/base/index.ts'
 import { nextTurn } from '../../foundation/platform/index.ts'
 import { BatchView } from '../../foundation/protocol/index.ts'
@@ -11,7 +27,6 @@ import { SliceWriter } from './slice-file.ts'
 import type { SliceTimes } from './slice-times.ts'
 import { encodeState } from './state-file.ts'
 
-/** Uploads the records and states of one leader. */
 export class Uploader {
   /** The committed bytes that are not uploaded, as of the last `isDue`. */
   lagBytes = 0

@@ -1,3 +1,16 @@
+/**
+ * Sends the markers of a prepared transaction to the leaders of its partitions. A marker tells a partition that the transaction
+ * has committed or aborted, and `read_committed` consumers wait until it is there.
+ *
+ * The outcome is stored already, and the client may have been told. So the sender cannot give up after some attempts. It
+ * retries each partition until its marker is committed or its topic is deleted, and warns every 30 s. It stops early only if
+ * this broker ceases to be the coordinator, because the successor sends the markers again. A partition that knows a newer epoch
+ * of the producer is given up too, since no retry could succeed.
+ *
+ * Retries have a danger of their own. Say that a request gets no response, its retry succeeds, and the producer begins its next
+ * transaction. If the first request then arrives after all, its marker could end that next transaction. So each request says
+ * how many earlier ones to that leader were lost, and a leader refuses a request once it has seen a later count.
+ */
 import { noLeader } from '../../../control-plane/metadata/index.ts'
 import {
   type BrokerEpoch,
@@ -29,7 +42,6 @@ const firstRetryMs = 10
 const maxRetryMs = 200
 const warningIntervalMs = 30_000
 
-/** Sends the markers of prepared transactions to the leaders of their partitions. */
 export class MarkerSender {
   readonly #options: MarkerSenderOptions
   /** By leader: the requests without a response. A leader refuses those once it has seen a later one. */

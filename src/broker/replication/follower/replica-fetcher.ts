@@ -1,3 +1,19 @@
+/**
+ * Copies all partitions that this broker follows from one leader, with Kafka's Fetch. It is used when the leader does not push
+ * (`push/`), for example because it runs an older release.
+ *
+ * Fetch has no acknowledgement of its own. When a follower asks for offset 500, the leader concludes that it has everything
+ * below 500, and may acknowledge those records to their producer. Sending the next request while the disk still works would be
+ * faster, but a power loss could then cost acknowledged records. So there is one request at a time. Its records are appended,
+ * and synced if acknowledgements wait for that, before the next request leaves.
+ *
+ * A request may wait at the leader for `replica.fetch.wait.max.ms`. Say that this broker begins to follow another partition
+ * meanwhile. Its producers would wait for the end of a request that doesn't even name it. So the fetcher closes the connection
+ * within 10 ms, and asks anew.
+ *
+ * A response counts only in the leader epoch of its request, which the partition checks. A fault of one partition, such as an
+ * offline log, a bad batch or a new leader, delays no other.
+ */
 import { messageOf, type Offset, type Uuid } from '../../../foundation/base/index.ts'
 import type { KafkaClient } from '../../../foundation/network/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
@@ -20,14 +36,6 @@ const listOffsetsVersion = 7
 /** A new partition may cut a long poll short, but not more often than this. */
 const interruptMs = 10
 
-/**
- * Copies all partitions that this broker follows from a leader that does not push, one request at a time over one connection. Fetched
- * records are appended before the next request, and synced if acknowledgements wait for that. The next fetch offsets
- * are the only acknowledgement.
- *
- * An answer is valid only in the leader epoch of its request; the partition checks that. A fault of one partition (its
- * log, a bad batch, another leader) delays no other.
- */
 export class ReplicaFetcher {
   readonly #options: LeaderOptions
   /** By topic name. */

@@ -1,3 +1,18 @@
+/**
+ * Keeps an idempotent producer's first batches in order when one of them is refused before it reaches the log.
+ *
+ * Usually the log does that: it refuses a batch whose sequence leaves a gap. But it accepts any sequence from a producer that
+ * it does not know, because that producer's state may have expired.
+ *
+ * Say that a topic has just been created, and a producer sends A and B without waiting. A arrives before this broker has
+ * learned that it leads, and is refused. B arrives a moment later. The log would store B, and the retry of A would then be out
+ * of order. So the refusal of A is remembered for 30 s, and B is refused too, with an error after which the client retries both
+ * in order.
+ *
+ * Demanding sequence 0 from every unknown producer would be simpler. But it would break each producer that goes on after a long
+ * pause. Only refusals after which a client sends the batch again are remembered, so that nothing waits for a batch that never
+ * comes.
+ */
 import { maxTopicLength, type ProducerId, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Clock, HeapClient } from '../../../foundation/platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../../foundation/protocol/index.ts'
@@ -10,10 +25,6 @@ interface SentBatch extends TopicPartition {
   readonly log?: Pick<PartitionLog, 'hasProducer'> | undefined
 }
 
-/**
- * Keeps an idempotent producer's first batches in order when one is refused before it reaches the log, for example because the
- * broker has yet to learn that it leads. A log accepts any sequence from a producer that it does not know.
- */
 export class FirstBatches {
   readonly #refused: RefusedProducers
 

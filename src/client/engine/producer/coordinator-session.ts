@@ -1,3 +1,20 @@
+/**
+ * The requests of one transactional id to its coordinator, from an InitProducerId until a transaction fails. Each request is
+ * retried until the client's timeout.
+ *
+ * A request that gets no response may still take effect, now or later. Treating it as failed would be simpler, but wrong in two
+ * ways.
+ *
+ * - Say that EndTxn(commit) times out. The coordinator may have committed. `mayBeCommitted` remembers that, so the caller is
+ *   told that the outcome is unknown, and nobody sends an abort. Only an error that certainly changed nothing, such as
+ *   CONCURRENT_TRANSACTIONS, leaves the flag as it was.
+ * - Say that the retry succeeds, and the next transaction begins. In transaction version 1 the epoch stays the same, so the
+ *   first EndTxn could still arrive, and commit half of that next transaction (KAFKA-17754). So after any unclear request the
+ *   session `isTainted`, and `Transactor` gets a new epoch first. In version 2 (KIP-890) every transaction has its own epoch,
+ *   and that is not needed.
+ *
+ * The session follows the version that the cluster has when it begins.
+ */
 import { partitionName, type TopicPartition, type Uuid } from '../../../foundation/base/index.ts'
 import { pause } from '../../../foundation/platform/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
@@ -50,7 +67,6 @@ const noEffectCodes: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ])
 
-/** The requests of one transactional id, from an InitProducerId until a transaction fails. Each retries until the timeout. */
 export class CoordinatorSession implements ProducerTransaction {
   readonly transactionalId: string
   identity: ProducerIdentity = { producerId: -1, producerEpoch: -1 }
