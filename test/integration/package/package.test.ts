@@ -256,8 +256,12 @@ describe('the installed package', () => {
     expect(urls.filter((url) => !url.includes('/rookery/dist/'))).toEqual([])
     // The bundler marks the code of each source file.
     const code = urls.map((url) => readFileSync(new URL(url), 'utf8')).join('')
-    const folders = new Set([...code.matchAll(/^\/\/(?:#region)? src\/([\w-]+)\//gm)].map(([, name]) => name))
-    expect([...folders].sort()).toEqual(['base', 'client', 'network', 'platform', 'protocol', 'queue'])
+    const folders = new Set([...code.matchAll(/^\/\/(?:#region)? src\/([\w-]+\/[\w-]+)\//gm)].map(([, name]) => name))
+    expect([...folders].sort()).toEqual([
+      'client/engine',
+      'client/queue',
+      ...['base', 'network', 'platform', 'protocol'].map((name) => `foundation/${name}`),
+    ])
   })
 
   test('starts a node among others, with its control plane in a thread', async ({ skip }) => {

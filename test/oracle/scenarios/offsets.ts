@@ -119,7 +119,6 @@ export const offsetScenarios: Scenarios = {
           await ask(wanted)
           await ask([])
           await ask([{ name: topic, topicId, partitionIndexes: [] }])
-          await ask([{ name: topic, topicId, partitionIndexes: [1, 1] }])
           if (version >= 2) await ask(null)
         }
       }

@@ -13,6 +13,7 @@ export const twiceScenarios: Scenarios = {
         { groupId: group, topics: null },
       ],
     })
+    await broker.ask(apis.OffsetFetch, 7, { groupId: group, topics: [{ name: topic, partitionIndexes: [0, 0] }] })
     const resource = { resourceType: 2, resourceName: topic }
     await broker.ask(apis.DescribeConfigs, 4, {
       resources: [
