@@ -16,7 +16,7 @@ const produceGapMs = 3
 const writeGapMs = 20
 const retryMs = 5
 /** A request that is not answered for so long makes the probe ask who leads, and how often. */
-const patienceMs = 50
+const giveUpMs = 50
 const lookEveryMs = 15
 /** For one look, and for one change of a setting: a process that is stopped takes requests and answers none. */
 const lookTimeoutMs = 500
@@ -88,7 +88,7 @@ export class ProduceProbe extends Probe {
       let looking: NodeJS.Timeout | undefined
       const waiting = setTimeout(() => {
         looking = setInterval(() => this.#look(), lookEveryMs)
-      }, patienceMs)
+      }, giveUpMs)
       const isDone = await Promise.race([this.#send(node), moved])
       clearTimeout(waiting)
       clearInterval(looking)

@@ -6,9 +6,9 @@ import { expect, onTestFinished } from 'vitest'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { runProgram, startProgram } from '../support/processes/programs.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
-import { asText, kill, patienceMs, startJava } from './programs.ts'
+import { appTimeoutMs, asText, kill, startJava } from './programs.ts'
 
-export const retryingWhileBusy = { timeout: patienceMs, interval: 300 }
+export const polling = { timeout: appTimeoutMs, interval: 300 }
 
 /** The settings of a worker whose sources write exactly once. */
 export function workerSettings(bootstrapServers: string, url: string): string {
@@ -40,11 +40,11 @@ export async function startConnect({ bootstrapServers }: { readonly bootstrapSer
     const response = await fetch(url + path, request)
     return `${response.status} ${await response.text()}`
   }
-  await expect.poll(() => call('/health').catch(() => worker.stderr), retryingWhileBusy).toMatch(/^200 /)
+  await expect.poll(() => call('/health').catch(() => worker.stderr), polling).toMatch(/^200 /)
   return {
     async add(name: string, config: object) {
       const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(config) }
-      await expect.poll(() => call(`/connectors/${name}/config`, request), retryingWhileBusy).toMatch(/^20[01] /)
+      await expect.poll(() => call(`/connectors/${name}/config`, request), polling).toMatch(/^20[01] /)
     },
     status: (name: string) => call(`/connectors/${name}/status`),
     async stop() {

@@ -8,14 +8,14 @@ import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { workerSettings } from './connect-worker.ts'
-import { type App, asText, followCommitted, kill, patienceMs, startJava, writeLines } from './programs.ts'
+import { type App, appTimeoutMs, asText, followCommitted, kill, startJava, writeLines } from './programs.ts'
 
 const lines = Array.from({ length: 60 }, (_, index) => `line ${index + 1}`)
 const [firstHalf, secondHalf] = [lines.slice(0, 30), lines.slice(30)]
 const [doomedLine, nextLine] = ['line 45', 'line 46']
 const topics = ['in', 'out']
-const slow = { timeout: 3 * patienceMs }
-const retryingWhileBusy = { timeout: patienceMs, interval: 200 }
+const slow = { timeout: 3 * appTimeoutMs }
+const polling = { timeout: appTimeoutMs, interval: 200 }
 
 describeWithPeer('all-apps', 'exactly once', () => {
   test("Flink's KafkaSink fails and is restored from a checkpoint", slow, async () => {
@@ -25,7 +25,7 @@ describeWithPeer('all-apps', 'exactly once', () => {
     await writeLines(broker.bootstrapServers, 'in', firstHalf)
     await expectCommitted(broker, job, firstHalf)
     await writeLines(broker.bootstrapServers, 'in', secondHalf)
-    await expect.poll(() => timesWritten(broker, 'out', doomedLine), retryingWhileBusy).toBe(1)
+    await expect.poll(() => timesWritten(broker, 'out', doomedLine), polling).toBe(1)
     job.endInput()
     await expectCommitted(broker, job, lines)
     expect(await timesWritten(broker, 'out', doomedLine)).toBe(2)
@@ -41,13 +41,11 @@ describeWithPeer('all-apps', 'exactly once', () => {
     const logRest = '-Dorg.slf4j.simpleLogger.log.org.apache.kafka.connect.runtime.rest=info'
     const worker = [logRest, 'org.apache.kafka.connect.cli.ConnectDistributed', settings]
     await using first = startJava('connect', folder.path, [`-Dhold=${nextLine}`, ...worker])
-    await first.until(({ stderr }) => stderr.includes('REST resources initialized'), 'the worker serves', patienceMs)
-    await expect
-      .poll(async () => `${await putFileSource(url, file)}\n${first.stderr}`, retryingWhileBusy)
-      .toMatch(/^20[01] /)
+    await first.until(({ stderr }) => stderr.includes('REST resources initialized'), 'the worker serves', appTimeoutMs)
+    await expect.poll(async () => `${await putFileSource(url, file)}\n${first.stderr}`, polling).toMatch(/^20[01] /)
     await expectCommitted(broker, first, firstHalf)
     await appendFile(file, asText(secondHalf))
-    await expect.poll(() => timesWritten(broker, 'out', doomedLine), retryingWhileBusy).toBeGreaterThan(0)
+    await expect.poll(() => timesWritten(broker, 'out', doomedLine), polling).toBeGreaterThan(0)
     await kill(first)
     await using second = startJava('connect', folder.path, worker)
     await expectCommitted(broker, second, lines)
@@ -70,7 +68,7 @@ describeWithPeer('all-apps', 'exactly once', () => {
 async function expectCommitted(broker: Broker, app: App, expected: readonly string[]): Promise<void> {
   await using reader = followCommitted(broker.bootstrapServers, 'out')
   const last = expected.at(-1)!
-  await app.until(() => reader.lines().includes(last), `${last} is committed`, patienceMs)
+  await app.until(() => reader.lines().includes(last), `${last} is committed`, appTimeoutMs)
   expect(reader.lines()).toEqual(expected)
 }
 

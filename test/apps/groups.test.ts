@@ -20,7 +20,7 @@ import { ClusterProcesses } from '../support/processes/cluster-processes.ts'
 import { builtApps, describeWithPeer } from '../support/processes/peers.ts'
 import { type RunningProgram, startProgram } from '../support/processes/programs.ts'
 import { scaled } from '../support/scale.ts'
-import { kill, patienceMs, startJava } from './programs.ts'
+import { appTimeoutMs, kill, startJava } from './programs.ts'
 
 /** A round kills every client once, and the coordinators of both groups. */
 const roundCount = scaled(1, 'ROOKERY_GROUPS_ROUNDS')
@@ -52,7 +52,7 @@ const config = {
 }
 
 describeWithPeer('apps', 'Java, librdkafka, franz-go and Node clients in new groups on three nodes', () => {
-  const timeout = 3 * patienceMs * roundCount
+  const timeout = 3 * appTimeoutMs * roundCount
 
   test('lose no record and accept none twice while members and brokers are killed', { timeout }, async () => {
     const cluster = await ClusterProcesses.start({ config })
@@ -89,12 +89,12 @@ describeWithPeer('apps', 'Java, librdkafka, franz-go and Node clients in new gro
     const ends = await endOffsets(admin)
     const all = ends.flatMap((end, partition) => Array.from({ length: end }, (_, offset) => `${partition} ${offset}`))
     await clients.until(() => clients.missing('consumed', all).length + clients.missing('handled', all).length === 0)
-    await admin.untilWorkedOff('workers', patienceMs)
+    await admin.untilWorkedOff('workers', appTimeoutMs)
     const accepted = clients.records('accepted')
     expect(accepted.sort().filter((record, index) => record === accepted[index - 1])).toEqual([])
     expect(accepted.length).toBeGreaterThan(0)
 
-    const poll = { timeout: patienceMs, interval: 200 }
+    const poll = { timeout: appTimeoutMs, interval: 200 }
     await expect.poll(() => committedOffsets(admin), poll).toEqual(ends)
     await expect.poll(() => owners(admin), poll).toEqual({ state: 'Stable', clientIds: names.toSorted(), partitions })
     await expect.poll(() => admin.memberCount('workers'), poll).toBe(names.length)
@@ -159,7 +159,7 @@ class Clients {
   }
 
   async until(isTrue: () => boolean, what = 'both groups have had every record'): Promise<void> {
-    await until(() => this.#crash !== undefined || isTrue(), what, patienceMs, 250).catch((error: Error) => {
+    await until(() => this.#crash !== undefined || isTrue(), what, appTimeoutMs, 250).catch((error: Error) => {
       const logs = [...this.#running].map(([name, { stderr }]) => `${name}: ${stderr.slice(-3000)}`)
       throw new Error([error.message, ...logs].join('\n'))
     })

@@ -18,8 +18,8 @@ import {
   startMirror,
 } from '../support/storage/mirrors.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
-import { retryingWhileBusy, startConnect, startPostgres } from './connect-worker.ts'
-import { kill, patienceMs, writeLines } from './programs.ts'
+import { polling, startConnect, startPostgres } from './connect-worker.ts'
+import { appTimeoutMs, kill, writeLines } from './programs.ts'
 
 interface Address {
   readonly bootstrapServers: string
@@ -32,7 +32,7 @@ const config = {
   'log.retention.check.interval.ms': 500,
   'log.initial.task.delay.ms': 500,
 }
-const slow = { timeout: 4 * patienceMs }
+const slow = { timeout: 4 * appTimeoutMs }
 
 describeWithPeer('all-apps', 'a whole installation', (peer) => {
   test('moves from Kafka by the guide, back, and in again, while its declared settings are applied', slow, () =>
@@ -94,7 +94,7 @@ async function expectMove(peer: Peer): Promise<void> {
     for (let count = 0; count < 100; count++) ids.push(ids.length)
   }
   const expectRows = (cluster: Address) =>
-    expect.poll(async () => rowIdsIn(await valuesOf(cluster, rows)), retryingWhileBusy).toEqual(ids)
+    expect.poll(async () => rowIdsIn(await valuesOf(cluster, rows)), polling).toEqual(ids)
   const consumed: string[] = []
   const startApplications = async (cluster: Address, isFirst = false) => {
     const worker = await startConnect(cluster)
@@ -102,7 +102,7 @@ async function expectMove(peer: Peer): Promise<void> {
     await expectRows(cluster)
     const group = beside(cluster, `consume ${rows} --group billing --from beginning --isolation read_committed`)
     const stopGroup = async () => {
-      await expect.poll(() => rowIdsIn([...consumed, ...group.lines()]), retryingWhileBusy).toEqual(ids)
+      await expect.poll(() => rowIdsIn([...consumed, ...group.lines()]), polling).toEqual(ids)
       group.kill('SIGINT')
       await group.ended()
       consumed.push(...group.lines())
@@ -138,7 +138,7 @@ async function expectMove(peer: Peer): Promise<void> {
     const run = beside(target, guide('run --from old:9092 --defaults'))
     await expectRows(target)
     await expect
-      .poll(() => on(target, `${guide('status --from old:9092')} --max-lag 0`), retryingWhileBusy)
+      .poll(() => on(target, `${guide('status --from old:9092')} --max-lag 0`), polling)
       .toContain('following')
     await applyDeclarations(target, 'following')
     await insert()
@@ -237,7 +237,7 @@ async function expectMirrorMaker(peer: Peer): Promise<void> {
       'offset-syncs.topic.replication.factor': 1,
       ...Object.fromEntries(['key', 'value', 'header'].map((part) => [`${part}.converter`, bytes])),
     })
-    await expect.poll(() => valuesOf(target, 'old.later'), retryingWhileBusy).toContain(`job ${index}`)
+    await expect.poll(() => valuesOf(target, 'old.later'), polling).toContain(`job ${index}`)
     await on(source, 'configs alter topic later --delete schedule.paused')
     await source.waitForRecords('jobs', index + 1)
     expect(await workOff(source)).toEqual([`job ${index}`])
@@ -245,7 +245,7 @@ async function expectMirrorMaker(peer: Peer): Promise<void> {
     for (const topic of ['jobs', 'later', 'validated', 'dead', 'tiered', '_schemas', ...copies]) {
       const expected = await valuesOf(source, topic)
       expect(expected, topic).not.toEqual([])
-      await expect.poll(() => valuesOf(target, `old.${topic}`), retryingWhileBusy).toEqual(expected)
+      await expect.poll(() => valuesOf(target, `old.${topic}`), polling).toEqual(expected)
       expect(Object.keys(await listedSettings(client, `old.${topic}`)).join()).not.toMatch(/mirror|sche/)
     }
     expect(await listedSettings(client, 'old._schemas')).toMatchObject(compact)

@@ -19,14 +19,14 @@ import { describeWithPeer, type Peer } from '../support/processes/peers.ts'
 import { runProgram } from '../support/processes/programs.ts'
 import { RookeryProcess } from '../support/processes/rookery-process.ts'
 import { clientOf, startMirror } from '../support/storage/mirrors.ts'
-import { followCommitted, kill, patienceMs, startJava } from './programs.ts'
+import { appTimeoutMs, followCommitted, kill, startJava } from './programs.ts'
 
 interface Address {
   readonly bootstrapServers: string
 }
 
 const config = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
-const slow = { timeout: 3 * patienceMs }
+const slow = { timeout: 3 * appTimeoutMs }
 let kafka: KafkaBroker
 let folder: string
 
@@ -34,7 +34,7 @@ function useKafka(peer: Peer): void {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'rookery-moving-'))
     kafka = await startKafkaBroker(peer, { config: { ...config, 'log.cleaner.backoff.ms': 100 } })
-  }, patienceMs)
+  }, appTimeoutMs)
   afterAll(async () => {
     await kafka?.[Symbol.asyncDispose]()
     await rm(folder, { recursive: true, force: true })
@@ -72,7 +72,7 @@ async function create(cluster: Cluster, topics: Record<string, Record<string, st
     Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition })),
   )
   const isLed = () => endOffsets(cluster, places).then(Boolean, () => false)
-  await until(isLed, 'the topics have leaders', patienceMs, 50)
+  await until(isLed, 'the topics have leaders', appTimeoutMs, 50)
 }
 
 /** All that kcat tells of each record: offset, timestamp and its type, headers, key and value. */
@@ -119,7 +119,7 @@ async function fillShapes(clients: Clients, cluster: Cluster) {
   await dropped.abort()
   await kept.commit()
   const isSettled = async () => `${[...(await endOffsets(cluster, places.slice(0, 2), 1)).values()]}` === '10,10'
-  await until(isSettled, 'the markers are written', patienceMs, 50)
+  await until(isSettled, 'the markers are written', appTimeoutMs, 50)
   await plain.send({ topic: 'compacted', messages: [{ key: '2', value: null }] })
   await plain.send({ topic: 'compacted', messages: [{ key: 'z', value: 'z', timestamp: `${Date.now() + 1000}` }] })
   const open = await begin('open')
@@ -137,7 +137,7 @@ async function fillShapes(clients: Clients, cluster: Cluster) {
     expect(await runProgram('kcat', args, { input: `${codec.repeat(200)}\n` })).toMatchObject({ exitCode: 0 })
   }
   const isCompacted = async () => `${await valuesOf(kafka, 'compacted', 'read_uncommitted')}` === '1,k2,p2,,z'
-  await until(isCompacted, 'Kafka has compacted the topic', patienceMs, 200)
+  await until(isCompacted, 'Kafka has compacted the topic', appTimeoutMs, 200)
   return open
 }
 
@@ -169,7 +169,7 @@ async function expectEqualCopies(): Promise<void> {
   const report = await succeeds('restore', '--from', location, '-b', restored.bootstrapServers)
   expect(report).toContain('Aborted a transaction that was open in transactions-0 from offset 10')
   expect(await contentsOf(restored)).toEqual(original)
-  expect(await restored.produce('emptied', { value: 'next' }, { timeoutMs: patienceMs })).toMatchObject([
+  expect(await restored.produce('emptied', { value: 'next' }, { timeoutMs: appTimeoutMs })).toMatchObject([
     { offset: 1000 },
   ])
 
@@ -178,7 +178,7 @@ async function expectEqualCopies(): Promise<void> {
   await open.commit()
   const next = await startMirror(kafka, mirrored, { topics: names })
   const isCommitted = async () => (await valuesOf(mirrored, 'transactions', 'read_committed')).at(-1) === 'open'
-  await until(isCommitted, 'the marker is copied', patienceMs, 100)
+  await until(isCommitted, 'the marker is copied', appTimeoutMs, 100)
   await next.mirror.follower.catchUp(await endOffsets(source, places))
   await succeeds('mirror', 'status', '--from', kafka.bootstrapServers, '-b', mirrored.bootstrapServers, ...names)
   await next.stop()
@@ -262,7 +262,7 @@ async function evictStreams(cluster: Cluster): Promise<void> {
       if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) expectNoError('InitProducerId', errorCode)
       return errorCode === ErrorCode.NONE
     }
-    await until(isFenced, 'the transaction is aborted', patienceMs, 50)
+    await until(isFenced, 'the transaction is aborted', appTimeoutMs, 50)
   }
 }
 
@@ -285,7 +285,7 @@ async function expectMoveAndBack(): Promise<void> {
   const untilCounted = async (apps: typeof before, counts: typeof oldCounts, number: number) => {
     const isDone = () =>
       counts.stdout.includes(`line-${number} 1\n`) && traffic.read.some((line) => line.startsWith(`line-${number} `))
-    await apps.streams.until(isDone, `line ${number} is read and counted`, patienceMs)
+    await apps.streams.until(isDone, `line ${number} is read and counted`, appTimeoutMs)
   }
 
   const before = startApplications(kafka, traffic, 'before')
@@ -309,11 +309,11 @@ async function expectMoveAndBack(): Promise<void> {
 
   const returned = startApplications(kafka, traffic, 'returned')
   const returnedAt = traffic.written.length
-  await until(() => traffic.written.length > returnedAt + 20, 'Kafka is written again', patienceMs)
+  await until(() => traffic.written.length > returnedAt + 20, 'Kafka is written again', appTimeoutMs)
   await returned.stopWriting()
   const words = traffic.written.flatMap((line) => line.split(' '))
   const isComplete = () => oldCounts.lines().length >= words.length && traffic.read.length >= traffic.written.length
-  await returned.streams.until(isComplete, 'all lines are read and counted', patienceMs)
+  await returned.streams.until(isComplete, 'all lines are read and counted', appTimeoutMs)
   expect(traffic.read.toSorted()).toEqual(traffic.written.toSorted())
   const updates = Map.groupBy(oldCounts.lines(), (line) => line.split(' ')[0])
   for (const [word, all] of Map.groupBy(words, (each) => each)) {

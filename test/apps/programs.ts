@@ -4,7 +4,7 @@ import { builtApps, quickJvmFlags } from '../support/processes/peers.ts'
 import { type RunningProgram, runProgram, startProgram } from '../support/processes/programs.ts'
 
 /** Limit of one wait. A starved machine needs minutes to start a framework. */
-export const patienceMs = 180_000
+export const appTimeoutMs = 180_000
 
 /** Killed with SIGKILL at the end of its scope. */
 export type App = RunningProgram & AsyncDisposable

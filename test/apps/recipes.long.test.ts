@@ -9,10 +9,10 @@ import { freePorts } from '../support/processes/free-ports.ts'
 import { builtApps, describeWithPeer } from '../support/processes/peers.ts'
 import { runProgram, startProgram } from '../support/processes/programs.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
-import { kill, patienceMs } from './programs.ts'
+import { appTimeoutMs, kill } from './programs.ts'
 
-const slow = { timeout: patienceMs }
-const retryingWhileBusy = { timeout: patienceMs / 2, interval: 100 }
+const slow = { timeout: appTimeoutMs }
+const polling = { timeout: appTimeoutMs / 2, interval: 100 }
 const traceId = '0af7651916cd43dd8448eb211c80319c'
 
 /** Prints each span as a line. */
@@ -58,8 +58,8 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
     const headers = { traceparent: `00-${traceId}-b7ad6b7169203331-01` }
     await broker.produce('orders', [{ value: { item: 'tea' }, headers }])
     const service = start('--import', './sdk.mjs', 'service.mjs')
-    await broker.waitForRecords('invoices', 1, { timeoutMs: retryingWhileBusy.timeout })
-    await expect.poll(() => service.lines().length, retryingWhileBusy).toBe(2)
+    await broker.waitForRecords('invoices', 1, { timeoutMs: polling.timeout })
+    await expect.poll(() => service.lines().length, polling).toBe(2)
     const spans = service.lines().map((line) => JSON.parse(line))
     const [processing, sending] = ['process orders', 'send invoices'].map((name) =>
       spans.find((span) => span.name === name),
@@ -68,14 +68,12 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
     expect(sending).toMatchObject({ traceId, parent: processing.spanId, 'messaging.kafka.offset': 0 })
     expect(await headersOfInvoice(broker)).toContain(`00-${traceId}-${sending.spanId}-01`)
 
-    await expect
-      .poll(() => get('/metrics'), retryingWhileBusy)
-      .toContain('consumer_lag{topic="orders",partition="0"} 0')
+    await expect.poll(() => get('/metrics'), polling).toContain('consumer_lag{topic="orders",partition="0"} 0')
     expect(await get('/ready')).toBe('200 running')
     broker.faults.disconnect({ api: 'Fetch' })
-    await expect.poll(() => get('/ready'), retryingWhileBusy).toBe('503 disconnected')
+    await expect.poll(() => get('/ready'), polling).toBe('503 disconnected')
     broker.faults.clear()
-    await expect.poll(() => get('/ready'), retryingWhileBusy).toBe('200 running')
+    await expect.poll(() => get('/ready'), polling).toBe('200 running')
     service.kill('SIGTERM')
     expect(await service.ended()).toMatchObject({ exitCode: 0 })
   })
@@ -94,7 +92,7 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
       }))`
     await writeFile(join(stage.cwd, 'jobs.mjs'), program)
     const service = stage.start('--import', './sdk.mjs', 'jobs.mjs')
-    await service.until(() => service.lines().length === 4, 'four spans have ended', retryingWhileBusy.timeout)
+    await service.until(() => service.lines().length === 4, 'four spans have ended', polling.timeout)
     const [added, sent, failed, processed] = service.lines().map((line) => JSON.parse(line))
     expect(processed).toMatchObject({ name: 'process orders', traceId: added.traceId, parent: added.spanId })
     expect([sent, failed]).toMatchObject([0, 2].map((status) => ({ parent: processed.spanId, status })))
@@ -115,8 +113,8 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
     expect(built.exitCode, built.output).toBe(0)
     await broker.produce('orders', [{ value: { item: 'tea' } }])
     const service = start('main.js')
-    await expect.poll(() => get('/ready'), retryingWhileBusy).toBe('200 running')
-    expect(await broker.waitForRecords('invoices', 1, { timeoutMs: retryingWhileBusy.timeout })).toMatchObject([
+    await expect.poll(() => get('/ready'), polling).toBe('200 running')
+    expect(await broker.waitForRecords('invoices', 1, { timeoutMs: polling.timeout })).toMatchObject([
       { valueJson: { item: 'tea' } },
     ])
     service.kill('SIGTERM')

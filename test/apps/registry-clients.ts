@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { builtApps } from '../support/processes/peers.ts'
 import { runProgram } from '../support/processes/programs.ts'
-import { patienceMs } from './programs.ts'
+import { appTimeoutMs } from './programs.ts'
 
 /** `write` puts `{ id: 7, customer: { name: CLIENT } }` into each. The program for Node has the first two clients. */
 export const registryTopics = ['kafkajs', 'confluent', 'python'].flatMap((client) =>
@@ -19,7 +19,7 @@ export async function runRegistryClients(
   const [program, main] = language === 'node' ? [process.execPath, 'main.cjs'] : ['python3', 'main.py']
   const args = [join(builtApps, `registry-${language}`, main), broker.bootstrapServers, broker.schemaRegistryUrl]
   const { exitCode, stdout, output } = await runProgram(program, [...args, command, ...topics], {
-    timeoutMs: patienceMs,
+    timeoutMs: appTimeoutMs,
   })
   expect(exitCode, output).toBe(0)
   return stdout.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line)]))

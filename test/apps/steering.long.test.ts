@@ -13,7 +13,7 @@ import { connect } from '../support/clients/kafka-connection.ts'
 import { until } from '../support/condition.ts'
 import { builtApps, describeWithPeer, type Peer } from '../support/processes/peers.ts'
 import { startProgram } from '../support/processes/programs.ts'
-import { patienceMs } from './programs.ts'
+import { appTimeoutMs } from './programs.ts'
 
 interface Writer {
   write(values: readonly string[]): void
@@ -32,7 +32,7 @@ function program(command: string, args: readonly string[]): Writer {
     write: (values) => running.write(`${values.join('\n')}\n`),
     async finish() {
       running.endInput()
-      const { exitCode, output } = await running.ended(patienceMs)
+      const { exitCode, output } = await running.ended(appTimeoutMs)
       expect(exitCode, output).toBe(0)
     },
   }
@@ -165,7 +165,7 @@ async function groupsAwayFrom(admin: KafkaClient, nodeId: number): Promise<strin
 }
 
 describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
-  test('make no client lose, double or fail a record', { timeout: 3 * patienceMs }, async () => {
+  test('make no client lose, double or fail a record', { timeout: 3 * appTimeoutMs }, async () => {
     const logged = new Set<string>()
     const add = (_: unknown, message: string) => void logged.add(message)
     const logger: BrokerLogger = { child: () => logger, debug() {}, info: add, warn: add, error: add }
@@ -199,7 +199,7 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
         return values[0]!
       })
     const writeUntil = (what: string, isDone: () => boolean | Promise<boolean>) =>
-      until(() => writeRound() && isDone(), what, patienceMs, 300)
+      until(() => writeRound() && isDone(), what, appTimeoutMs, 300)
     const allWrite = async (what: string, except = '') => {
       const awaited = writeRound().filter((value) => value.split(':')[0] !== except)
       let missing = awaited
@@ -216,7 +216,7 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
       await cluster.produce('calm', { value: what })
       const awaited = { orders: await stored(), calm: await stored('calm') }
       for (const [name, { topic, values }] of readers) {
-        await until(() => hasAll(values(), awaited[topic]), `${name} reads ${what}`, patienceMs)
+        await until(() => hasAll(values(), awaited[topic]), `${name} reads ${what}`, appTimeoutMs)
       }
     }
 

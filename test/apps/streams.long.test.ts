@@ -8,7 +8,7 @@ import { ClusterProcesses } from '../support/processes/cluster-processes.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { scaled } from '../support/scale.ts'
 import { seedsOf } from '../support/seeds.ts'
-import { type App, followCommitted, kill, patienceMs, startJava, writeLines } from './programs.ts'
+import { type App, appTimeoutMs, followCommitted, kill, startJava, writeLines } from './programs.ts'
 
 /** A round has two runs side by side: one kills its application, the other a broker. */
 const roundCount = scaled(1, 'ROOKERY_STREAMS_ROUNDS')
@@ -40,7 +40,7 @@ describeWithPeer('all-apps', 'Kafka Streams with exactly_once_v2 on three nodes'
 
   test.for(seeds)(
     'counts exactly through a kill of the application and of a broker, seed %i',
-    { timeout: 5 * patienceMs },
+    { timeout: 5 * appTimeoutMs },
     async (seed) => {
       const first = await prepare(`application-${seed}`, 2 * seed)
       const second = await prepare(`broker-${seed}`, 2 * seed + 1)
@@ -115,7 +115,7 @@ function followCounts({ output }: Run): App {
 async function whileGrowing(app: App, watched: App, isDone: () => boolean, what: string): Promise<void> {
   while (!isDone()) {
     const { length } = watched.stdout
-    await app.until(() => isDone() || watched.stdout.length > length, what, patienceMs)
+    await app.until(() => isDone() || watched.stdout.length > length, what, appTimeoutMs)
   }
 }
 

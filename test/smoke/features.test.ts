@@ -16,7 +16,7 @@ import { startMemoryEnsemble } from '../support/zookeeper/memory-ensemble.ts'
 import { Clients, messagesOf } from './clients.ts'
 
 const topic = 'orders'
-const retryingWhileBusy = { timeoutMs: 60_000 }
+const longWait = { timeoutMs: 60_000 }
 const hourMs = 3_600_000
 const eventually = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 60_000 })
 
@@ -72,7 +72,7 @@ test('compaction keeps the last value of each key', async () => {
     await producer.send({ topic, messages: [{ key, value, timestamp: String(broker.clock.now()) }] })
     await broker.clock.advance(120_000)
   }
-  await eventually(() => broker.records(topic, retryingWhileBusy)).toHaveLength(2)
+  await eventually(() => broker.records(topic, longWait)).toHaveLength(2)
   expect(await clients.readUntil(topic, '4 EUR')).toEqual(['3 EUR', '4 EUR'])
 })
 
@@ -121,7 +121,7 @@ test('the command line, the console, the metrics and the health check show a bro
 
 test('a member of a group with the consumer protocol gets its partition', async () => {
   await using broker = await startBroker({ topics: [topic] })
-  await broker.produce(topic, [{ value: 'latte' }], retryingWhileBusy)
+  await broker.produce(topic, [{ value: 'latte' }], longWait)
   const consumer = new Consumer({
     clientId: 'kitchen',
     bootstrapBrokers: broker.brokers,
@@ -133,7 +133,7 @@ test('a member of a group with the consumer protocol gets its partition', async 
   try {
     const stream = await consumer.consume({ topics: [topic], mode: 'earliest', autocommit: false })
     expect(await once(stream, 'data')).toMatchObject([{ value: 'latte' }])
-    await broker.waitForGroup('kitchen', 'Stable', { type: 'consumer', members: 1, ...retryingWhileBusy })
+    await broker.waitForGroup('kitchen', 'Stable', { type: 'consumer', members: 1, ...longWait })
   } finally {
     await consumer.close(true)
   }
@@ -142,8 +142,8 @@ test('a member of a group with the consumer protocol gets its partition', async 
 test('a record that is written with a registered schema is decoded', async () => {
   await using broker = await startBroker({ schemaRegistry: true, topics: [topic] })
   await new RegistryClient(broker.schemaRegistryUrl).register(`${topic}-value`, avroRecord('amount'))
-  await broker.produce(topic, [{ value: { amount: 3 } }], { valueSchema: true, ...retryingWhileBusy })
-  expect(await broker.records(topic, retryingWhileBusy)).toMatchObject([{ valueDecoded: { amount: 3 } }])
+  await broker.produce(topic, [{ value: { amount: 3 } }], { valueSchema: true, ...longWait })
+  expect(await broker.records(topic, longWait)).toMatchObject([{ valueDecoded: { amount: 3 } }])
 })
 
 test('a broker in ZooKeeper mode serves a producer and a consumer', async () => {

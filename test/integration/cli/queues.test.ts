@@ -10,7 +10,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 type Target = Pick<Broker, 'bootstrapServers'>
 
-const retryingWhileBusy = { timeoutMs: 60_000 }
+const longWait = { timeoutMs: 60_000 }
 const run = (target: Target, ...args: string[]) => rookeryInProcess(...args, '-b', target.bootstrapServers)
 const json = async (target: Target, ...args: string[]) => JSON.parse((await run(target, ...args, '--json')).stdout)
 const emails = ({ bootstrapServers }: Target) => ({ bootstrapServers, topic: 'emails' })
@@ -27,7 +27,7 @@ test('queues list and describe count the jobs on all leaders', async () => {
   )
   try {
     await queue.add('bad')
-    await cluster.waitForQueue('mailers', 'emails', retryingWhileBusy)
+    await cluster.waitForQueue('mailers', 'emails', longWait)
     await queue.addMany(Array.from({ length: 12 }, (_, value) => ({ value })))
     await queue.add('old', { id: 'b', at: '2100-01-02T00:00Z' })
     await queue.add('new', { id: 'b', at: '2100-01-03T00:00Z' })
@@ -60,8 +60,8 @@ test.each([
     job.offset < 2 ? job.reject('No mailbox') : done.push(job),
   )
   await using _other = await work({ ...mailers(broker), group: 'audit' }, () => undefined)
-  await broker.waitForQueue('audit', 'emails', retryingWhileBusy)
-  await broker.waitForQueue('mailers', 'emails', retryingWhileBusy)
+  await broker.waitForQueue('audit', 'emails', longWait)
+  await broker.waitForQueue('mailers', 'emails', longWait)
   const failed = () => json(broker, 'queues', 'failed', 'mailers')
   expect(await failed()).toMatchObject([0, 1].map((offset) => ({ name: `emails-0@${offset}`, error })))
 
@@ -78,7 +78,7 @@ test.each([
   })
   expect((await retry()).stdout).toBe('Retried 1 job\n')
   expect((await retry()).stdout).toBe('Retried 0 jobs\n')
-  await broker.waitForQueue('mailers', 'emails', retryingWhileBusy)
+  await broker.waitForQueue('mailers', 'emails', longWait)
   expect(
     done.map((job) => [job.keyText, job.valueText, job.headers.map(({ key, value }) => `${key}=${value}`)]),
   ).toEqual(['b', 'a'].map((id) => ['anna', `{"to":"${id}"}`, [`trace=${id}`, `job-id=${id}`]]))
@@ -106,7 +106,7 @@ test('jobs without a worker are counted once each, and reported', async () => {
   await queue.add('bad')
   expect(await queue.counts()).toEqual({ waiting: 1, running: 0, scheduled: 0, failed: 0 })
   const worker = await work({ ...mailers(broker), deadLetters: true }, (job) => job.reject())
-  await broker.waitForQueue('mailers', 'emails', retryingWhileBusy)
+  await broker.waitForQueue('mailers', 'emails', longWait)
   await worker.stop()
   await queue.addMany([
     { value: 1, delay: '1m' },
@@ -134,7 +134,7 @@ test('queues list shows the counts that a user may see, and says which are denie
   await broker.produce('emails', { value: 'x' })
   const sasl = { mechanism: 'PLAIN', username: 'app', password: 'secret' } as const
   await using _worker = await work({ ...emails(broker), group: 'mailers', sasl }, () => undefined)
-  await broker.waitForQueue('mailers', 'emails', retryingWhileBusy)
+  await broker.waitForQueue('mailers', 'emails', longWait)
   const file = join(folder.path, 'app.properties')
   await writeFile(
     file,

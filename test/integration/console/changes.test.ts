@@ -6,7 +6,7 @@ import { avroRecord } from '../../support/schemas/registry.ts'
 import { createAuthority } from '../../support/security/certificates.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const retryingWhileBusy = { timeout: 60_000 }
+const longWait = { timeout: 60_000 }
 const as = (user: string) => ({ user, password: `${user}-secret` })
 const acl = {
   principal: 'User:app',
@@ -110,8 +110,8 @@ test('schemas and ACLs are changed only with the rights of a Kafka user, on any 
   const listed = async () => (await callConsole(url, 'acls')).rows
   const onCluster = { resourceType: 'cluster', resourceName: 'kafka-cluster', operation: 'alter' }
   await change({ add: [{ ...acl, ...onCluster, principal: 'User:ops' }] })
-  await expect.poll(() => change({ add: [acl] }, 'ops'), retryingWhileBusy).toEqual({})
-  await expect.poll(listed, retryingWhileBusy).toContainEqual(acl)
+  await expect.poll(() => change({ add: [acl] }, 'ops'), longWait).toEqual({})
+  await expect.poll(listed, longWait).toContainEqual(acl)
   const before = (await listed())!
   await expect(change({ remove: [{ ...acl, principal: undefined }] })).rejects.toThrow('400 principal')
   await expect(change({ add: [{ ...acl, host: 'example.org' }] })).rejects.toThrow('400 Host example.org')
@@ -120,7 +120,7 @@ test('schemas and ACLs are changed only with the rights of a Kafka user, on any 
     '400 A topic has no operation',
   )
   await change({ remove: [{ ...acl, resourceName: '*' }, acl] }, 'ops')
-  await expect.poll(listed, retryingWhileBusy).toEqual(before.filter(({ resourceName }) => resourceName !== 'payments'))
+  await expect.poll(listed, longWait).toEqual(before.filter(({ resourceName }) => resourceName !== 'payments'))
 }, 120_000)
 
 test('without logins, the console changes ACLs only if ANONYMOUS may', async () => {

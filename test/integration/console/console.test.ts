@@ -15,7 +15,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const startMs = Date.now() - 3_600_000
 const numbers = Array.from({ length: 900 }, (_, n) => n)
-const retryingWhileBusy = { timeout: 60_000 }
+const longWait = { timeout: 60_000 }
 let broker: Broker
 let url: string
 
@@ -139,7 +139,7 @@ describe('messages', () => {
     expect(await callConsole(url, 'messages', { topic: 'aborted' })).toMatchObject({ records: [], unstable: 1 })
     await transaction.abort()
     await expect
-      .poll(() => callConsole(url, 'messages', { topic: 'aborted' }), retryingWhileBusy)
+      .poll(() => callConsole(url, 'messages', { topic: 'aborted' }), longWait)
       .toMatchObject({ records: [], searched: 2, unstable: 0 })
     expect((await callConsole(url, 'messages', { topic: 'aborted', uncommitted: true })).records).toMatchObject([
       { value: 'no' },
@@ -308,7 +308,7 @@ test("a cluster's console logs in to the other brokers, and outlives the node th
   }
   expect(await messageCounts(consoleUrl)).toEqual([['t', 3]])
   await cluster.node((await callConsole(consoleUrl, 'status')).nodeId).stop()
-  await expect.poll(() => messageCounts(consoleUrl), retryingWhileBusy).toEqual([['t', 3]])
+  await expect.poll(() => messageCounts(consoleUrl), longWait).toEqual([['t', 3]])
   await Promise.all(cluster.nodes.map((node) => node.kill()))
   expect((await callConsole(consoleUrl, 'status')).problems).toContain('No broker of the cluster is running')
   await expect(callConsole(consoleUrl, 'produce', { topic: 't' })).rejects.toThrow(
@@ -336,7 +336,7 @@ test('health checks pass while calls hang, and the console closes with its broke
   const headers = { connection: 'close' }
   await hang(20)
   await expect
-    .poll(() => callConsole(address, 'topics', {}, headers).catch(String), retryingWhileBusy)
+    .poll(() => callConsole(address, 'topics', {}, headers).catch(String), longWait)
     .toMatch('503 The console is busy')
   await hang(100)
   expect((await fetch(`${address}readyz`, { headers })).status).toBe(200)

@@ -12,7 +12,7 @@ import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { callConsole, commit, write } from '../../support/http/console.ts'
 
-const retryingWhileBusy = { timeout: 60_000 }
+const longWait = { timeout: 60_000 }
 const many = Array.from({ length: 60 }, (_, n) => `many-${10 + n}`)
 let broker: Broker
 let url: string
@@ -41,7 +41,7 @@ test('the console sorts all topics, and not only those of a page', async () => {
   await callConsole(url, 'addPartitions', { topic: 'many-67', partitions: 3 })
   const first = async (sort: string) =>
     (await callConsole(url, 'topics', { filter: 'many', sort, isDescending: true })).rows[0]?.name
-  await expect.poll(() => first('partitions'), retryingWhileBusy).toBe('many-67')
+  await expect.poll(() => first('partitions'), longWait).toBe('many-67')
   expect([await first('name'), await first('bytes'), await first('messages')]).toEqual([
     'many-69',
     'many-68',
@@ -65,7 +65,7 @@ test('the console lists the groups that commit in a topic or are assigned to it,
   await consumer.subscribe({ topic: 'read' })
   await consumer.run({ autoCommit: false, eachMessage: async () => undefined })
   await expect
-    .poll(async () => (await callConsole(url, 'groups', { topic: 'read' })).rows, retryingWhileBusy)
+    .poll(async () => (await callConsole(url, 'groups', { topic: 'read' })).rows, longWait)
     .toMatchObject([
       { groupId: 'both', lag: 3 },
       { groupId: 'fresh', lag: null },
@@ -159,18 +159,18 @@ test('the console measures replicas on other brokers, and leaves out what it can
       [0, 1, 2].map((partition) => ({ partition, value: 'x'.repeat(1000) })),
     )
   const usage = () => callConsole(address, 'topicUsage')
-  await expect.poll(usage, retryingWhileBusy).toMatchObject([{ messages: 3 }, { messages: 3 }])
+  await expect.poll(usage, longWait).toMatchObject([{ messages: 3 }, { messages: 3 }])
   const bytes = (await usage())[1]!.bytes!
   expect(bytes).toBeGreaterThan(3000)
   await expect
-    .poll(async () => (await callConsole(address, 'topic', { topic: 'copied' })).diskBytes, retryingWhileBusy)
+    .poll(async () => (await callConsole(address, 'topic', { topic: 'copied' })).diskBytes, longWait)
     .toBe(3 * bytes)
   const { directories } = await callConsole(address, 'disks')
   expect(directories.map((each) => [each.brokerId, each.bytes])).toEqual([1, 2, 3].map((id) => [id, (4 * bytes) / 3]))
 
   const { nodeId } = await callConsole(address, 'status')
   await cluster.node((nodeId % 3) + 1).stop()
-  await expect.poll(usage, retryingWhileBusy).toMatchObject([
+  await expect.poll(usage, longWait).toMatchObject([
     { messages: 3, bytes },
     { messages: null, bytes: null },
   ])
@@ -208,7 +208,7 @@ test('topics with jobs are queues before their first worker, and other topics ar
   const address = await broker.console()
   expect((await callConsole(address, 'queues')).uncheckedCount).toBeGreaterThan(0)
   await expect
-    .poll(() => callConsole(address, 'queues'), retryingWhileBusy)
+    .poll(() => callConsole(address, 'queues'), longWait)
     .toMatchObject({
       rows: [
         { groupId: 'workers', counts: { topic: 'failing', failed: 1, progress: { done: 0, failed: 1 } } },
@@ -229,7 +229,7 @@ test("a queue's done jobs are summed over the leaders of its partitions", async 
   )
   const address = await cluster.console()
   await expect
-    .poll(async () => (await callConsole(address, 'queue', { group: 'workers' })).topics, retryingWhileBusy)
+    .poll(async () => (await callConsole(address, 'queue', { group: 'workers' })).topics, longWait)
     .toMatchObject([{ failed: null, progress: { done: 8, failed: 1, longestLockMs: 0 } }])
 })
 

@@ -18,11 +18,11 @@ test('the new service joins the classic group of the old one, and takes over wit
   await makeExampleProject(cwd)
   for (const name of ['billing-kafkajs.mjs', 'billing.mjs', 'admin.mjs'])
     await writeFile(join(cwd, name), readmeExample(`file=${name}`, broker.bootstrapServers))
-  const retryingWhileBusy = { timeoutMs: 60_000 }
+  const longWait = { timeoutMs: 60_000 }
   const start = async (name: string, members: number) => {
     const program = startProgram(process.execPath, [name], { cwd })
     onTestFinished(() => program.kill('SIGKILL'))
-    await broker.waitForGroup('billing', 'Stable', { members, ...retryingWhileBusy })
+    await broker.waitForGroup('billing', 'Stable', { members, ...longWait })
     return program
   }
   let count = 0
@@ -41,7 +41,7 @@ test('the new service joins the classic group of the old one, and takes over wit
   for (const program of [old, fresh]) {
     await orderInBothPartitions()
     program.kill('SIGTERM')
-    expect(await program.ended(retryingWhileBusy.timeoutMs)).toMatchObject({ exitCode: 0 })
+    expect(await program.ended(longWait.timeoutMs)).toMatchObject({ exitCode: 0 })
   }
   const invoices = await broker.records('invoices')
   expect(new Set(invoices.map(({ partition }) => partition)).size, 'both clients hash a key alike').toBe(1)

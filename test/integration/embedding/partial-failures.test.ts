@@ -3,7 +3,7 @@ import { startCluster } from '../../../src/index.ts'
 import { Clients } from '../../smoke/clients.ts'
 import { until } from '../../support/condition.ts'
 
-const retryingWhileBusy = { timeoutMs: 60_000 }
+const longWait = { timeoutMs: 60_000 }
 
 test('a write does not wait for a follower behind a cut link, and an isolated leader sends its clients away', async () => {
   const config = { 'replica.lag.time.max.ms': 3_600_000 }
@@ -11,7 +11,7 @@ test('a write does not wait for a follower behind a cut link, and an isolated le
   await using clients = new Clients(cluster)
   const producer = await clients.producer()
   const send = (value: string, acks: number) => producer.send({ topic: 'orders', acks, messages: [{ value }] })
-  const leader = await cluster.waitForLeader('orders', 0, retryingWhileBusy)
+  const leader = await cluster.waitForLeader('orders', 0, longWait)
   await send('first', -1)
 
   // Both stay in touch with the controller, unless the leader is the controller. Then the follower is fenced later.
@@ -24,8 +24,8 @@ test('a write does not wait for a follower behind a cut link, and an isolated le
   await until(() => ![leader.id, undefined].includes(cluster.leaderOf('orders', 0)), 'a new leader')
   await until(async () => {
     await send('after', 1)
-    return (await cluster.records('orders', retryingWhileBusy)).some(({ value }) => value?.toString() === 'after')
+    return (await cluster.records('orders', longWait)).some(({ value }) => value?.toString() === 'after')
   }, 'a write to reach the new leader')
-  const values = (await cluster.records('orders', retryingWhileBusy)).map(({ value }) => value?.toString())
+  const values = (await cluster.records('orders', longWait)).map(({ value }) => value?.toString())
   expect([...new Set(values)]).toEqual(['first', 'without a follower', 'after'])
 })

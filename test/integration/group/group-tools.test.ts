@@ -12,7 +12,7 @@ import { Scraped } from '../../support/http/scraped.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 
 const inTime = { timeoutMs: 30_000 }
-const retryingWhileBusy = { timeout: 30_000 }
+const longWait = { timeout: 30_000 }
 const jobs = (...values: string[]) => values.map((value) => ({ value }))
 
 async function started(options: BrokerOptions = {}) {
@@ -38,7 +38,7 @@ async function steeredMember(broker: TestHelpers, memberId: string) {
   const client = await connect(broker.bootstrapServers)
   onTestFinished(() => client.close())
   await expect
-    .poll(async () => (await client.request(apis.FindCoordinator, 3, { key: 'readers' })).errorCode, retryingWhileBusy)
+    .poll(async () => (await client.request(apis.FindCoordinator, 3, { key: 'readers' })).errorCode, longWait)
     .toBe(0)
   let memberEpoch = 0
   let topicPartitions: { readonly topicId: Uuid; readonly partitions: readonly number[] }[] = []
@@ -52,7 +52,7 @@ async function steeredMember(broker: TestHelpers, memberId: string) {
         if (response.errorCode === 0) memberEpoch = response.memberEpoch
         topicPartitions = [...(response.assignment?.topicPartitions ?? topicPartitions)]
         return response.errorCode
-      }, retryingWhileBusy)
+      }, longWait)
       .toBe(0)
   await heartbeat()
   return heartbeat
@@ -176,7 +176,7 @@ describe('a queue', () => {
     expect(members).toMatchObject([{ assignment: [{ topic: 'jobs', partitions: [0, 1] }] }])
     expect(await broker.queue('workers', 'jobs')).toMatchObject({ lag: 3, available: 2, acquired: 1 })
     const labels = { sharegroup: 'workers', topic: 'jobs' }
-    await expect.poll(async () => (await scrape()).sum('rookery_sharegroup_lag', labels), retryingWhileBusy).toBe(3)
+    await expect.poll(async () => (await scrape()).sum('rookery_sharegroup_lag', labels), longWait).toBe(3)
     expect((await scrape()).sum('rookery_sharegroup_records_in_flight', labels)).toBe(1)
 
     gate.resolve()
@@ -231,7 +231,7 @@ describe('a queue', () => {
     await broker.produce('jobs', jobs('a'))
     const stuck = await work(options, () => gate.promise)
     onTestFinished(() => stuck.stop({ timeoutMs: 0 }))
-    await expect.poll(() => broker.queue('workers', 'jobs'), retryingWhileBusy).toMatchObject({ acquired: 1 })
+    await expect.poll(() => broker.queue('workers', 'jobs'), longWait).toMatchObject({ acquired: 1 })
     const counts: number[] = []
     const fault = broker.faults.failNext({ api: 'ShareGroupHeartbeat', group: 'workers', error: 'NOT_COORDINATOR' })
     const other = await work(options, (job) => void counts.push(job.deliveryCount))
@@ -260,7 +260,7 @@ describe('a queue', () => {
     await cluster.produce('jobs', jobs('late'), inTime)
     await cluster.waitForInSync(inTime)
     await (await cluster.waitForLeader('jobs', 0, inTime)).kill()
-    await expect.poll(async () => (await cluster.queue('workers', 'jobs', inTime)).lag, retryingWhileBusy).toBe(1)
+    await expect.poll(async () => (await cluster.queue('workers', 'jobs', inTime)).lag, longWait).toBe(1)
   })
 
   test('is waited for on the shared broker of rookery/vitest', async () => {

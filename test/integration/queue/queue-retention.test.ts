@@ -4,7 +4,7 @@ import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 
 const dayMs = 86_400_000
-const retryingWhileBusy = { timeoutMs: 60_000 }
+const longWait = { timeoutMs: 60_000 }
 
 /** Three jobs wait in `jobs` for a group whose worker has stopped. No group reads `other`. */
 async function setUp(isTiered: boolean, hasRead = true) {
@@ -19,8 +19,8 @@ async function setUp(isTiered: boolean, hasRead = true) {
   const runAll = async () => {
     const values: number[] = []
     await using _worker = await work({ ...target, group: 'workers' }, (job) => values.push(job.json()))
-    await broker.waitForConsumers('workers', retryingWhileBusy)
-    await broker.waitForQueue('workers', 'jobs', retryingWhileBusy)
+    await broker.waitForConsumers('workers', longWait)
+    await broker.waitForQueue('workers', 'jobs', longWait)
     return values
   }
   // A worker that stops at once has not chosen a start offset.
@@ -28,7 +28,7 @@ async function setUp(isTiered: boolean, hasRead = true) {
   await using queue = await openQueue(target)
   await queue.addMany([1, 2, 3].map((value) => ({ value })))
   await broker.produce('other', { value: 'x' })
-  if (isTiered) await broker.tier('jobs', retryingWhileBusy)
+  if (isTiered) await broker.tier('jobs', longWait)
   const untilExpired = (topic: string) =>
     until(async () => {
       await broker.clock.advance(60_000)

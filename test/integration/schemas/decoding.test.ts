@@ -11,7 +11,7 @@ import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts
 import { RegistryClient } from '../../support/schemas/registry.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const retryingWhileBusy = { timeoutMs: 60_000 }
+const longWait = { timeoutMs: 60_000 }
 const orderSchema = JSON.stringify({
   type: 'record',
   name: 'Order',
@@ -60,13 +60,13 @@ describe('a broker that has _schemas but no registry', () => {
 
   beforeAll(async () => {
     broker = await startBroker()
-    await broker.produce('_schemas', schemas, retryingWhileBusy)
-    await broker.produce('orders', records, retryingWhileBusy)
+    await broker.produce('_schemas', schemas, longWait)
+    await broker.produce('orders', records, longWait)
   })
   afterAll(() => broker.stop())
 
   test('decodes the records of the test helpers, and leaves their fields as they were', async () => {
-    const found = await broker.records('orders', retryingWhileBusy)
+    const found = await broker.records('orders', longWait)
     expect(found.map(({ keyDecoded, valueDecoded }) => [keyDecoded, valueDecoded])).toEqual([
       ['anna', { id: 9007199254740993n, item: 'tea' }],
       [undefined, { id: 42, item: 'jam' }],
@@ -76,21 +76,17 @@ describe('a broker that has _schemas but no registry', () => {
     ])
     expect(Object.keys(found[0]!)).toEqual(['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
     expect(inspect(found[0])).toContain("item: 'tea'")
-    expect(await broker.produce('copies', tea, retryingWhileBusy)).toMatchObject([{ keyDecoded: 'anna' }])
+    expect(await broker.produce('copies', tea, longWait)).toMatchObject([{ keyDecoded: 'anna' }])
     await expect(broker.waitForRecords('copies', 2, { timeoutMs: 1 })).rejects.toThrow('"item":"tea"')
   })
 
   test('decodes a record whose schema is registered during a wait', async () => {
-    await broker.produce('late', tea, retryingWhileBusy)
+    await broker.produce('late', tea, longWait)
     const seen: unknown[] = []
-    const waiting = broker.waitForRecords(
-      'late',
-      ({ valueDecoded }) => seen.push(valueDecoded) === 2,
-      retryingWhileBusy,
-    )
+    const waiting = broker.waitForRecords('late', ({ valueDecoded }) => seen.push(valueDecoded) === 2, longWait)
     await expect.poll(() => seen, { timeout: 60_000 }).toHaveLength(1)
-    await broker.produce('_schemas', stored(5, 'late-value', '"int"'), retryingWhileBusy)
-    await broker.produce('late', { value: hex('00 00000005 0e') }, retryingWhileBusy)
+    await broker.produce('_schemas', stored(5, 'late-value', '"int"'), longWait)
+    await broker.produce('late', { value: hex('00 00000005 0e') }, longWait)
     expect(await waiting).toMatchObject([{ valueDecoded: 7 }])
   })
 
@@ -121,7 +117,7 @@ describe('a broker that has _schemas but no registry', () => {
     await produce('again', stdout, '--json')
     const subjects = ['--key-schema', 'orders-key', '--value-schema', '1']
     await produce('again', stdout.replace('"item":"tea"', '"item":"pie"'), '--json', ...formats, ...subjects)
-    expect(await broker.records('again', retryingWhileBusy)).toMatchObject([
+    expect(await broker.records('again', longWait)).toMatchObject([
       tea,
       { key: tea.key, valueDecoded: { item: 'pie' } },
     ])
@@ -135,7 +131,7 @@ describe('a broker that has _schemas but no registry', () => {
     expect((await produce('events', '\uFEFF{"cents":5}\r\n\r\n-\r\n', ...args)).code).toBe(0)
     const refused = await produce('events', '{"cents":6}\n{"cents":"all"}\n', ...args)
     expect(refused.stderr).toMatch(/The value of .*line 2.* cannot be written with schema 3\. .*Paid\.cents/i)
-    expect((await broker.records('events', retryingWhileBusy)).map(({ value }) => value)).toEqual([
+    expect((await broker.records('events', longWait)).map(({ value }) => value)).toEqual([
       hex('00 00000003 0202 0805'),
       null,
     ])
@@ -170,7 +166,7 @@ describe('a broker that has _schemas but no registry', () => {
 
   test('decodes the records after one that exceeds a limit', async () => {
     const values = ['04 00', '80b48913 00', '02 00'].map((payload) => ({ value: hex(`00 00000004 ${payload}`) }))
-    const written = await broker.produce('nulls', values, retryingWhileBusy)
+    const written = await broker.produce('nulls', values, longWait)
     expect(written.map(({ valueDecoded }) => valueDecoded)).toEqual([[null, null], undefined, [null]])
   })
 })
@@ -178,8 +174,8 @@ describe('a broker that has _schemas but no registry', () => {
 test('the test helpers of a cluster decode records', async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   await new RegistryClient(cluster.schemaRegistryUrl).register('orders-value', { schema: orderSchema })
-  await cluster.produce('orders', { value: tea.value }, retryingWhileBusy)
-  expect(await cluster.records('orders', retryingWhileBusy)).toMatchObject([{ valueDecoded: { item: 'tea' } }])
+  await cluster.produce('orders', { value: tea.value }, longWait)
+  expect(await cluster.records('orders', longWait)).toMatchObject([{ valueDecoded: { item: 'tea' } }])
 })
 
 test('the shared broker of rookery/vitest decodes records, also for a predicate', async () => {
@@ -190,13 +186,9 @@ test('the shared broker of rookery/vitest decodes records, also for a predicate'
   const stop = await rookeryGlobalSetup()({ provide, onTestsRerun: () => {} })
   try {
     const broker = sharedBroker(context!)
-    await broker.produce('_schemas', schemas, retryingWhileBusy)
-    await broker.produce('orders', records, retryingWhileBusy)
-    const found = await broker.waitForRecords(
-      'orders',
-      ({ valueDecoded }) => valueDecoded?.item === 'tea',
-      retryingWhileBusy,
-    )
+    await broker.produce('_schemas', schemas, longWait)
+    await broker.produce('orders', records, longWait)
+    const found = await broker.waitForRecords('orders', ({ valueDecoded }) => valueDecoded?.item === 'tea', longWait)
     expect(found).toMatchObject([{ offset: 0, keyDecoded: 'anna', valueDecoded: { id: 9007199254740993n } }])
   } finally {
     await stop()

@@ -16,7 +16,7 @@ const config = {
   'group.initial.rebalance.delay.ms': 0,
 }
 const options = { config, topics: [topic] }
-const retryingWhileBusy = { timeout: 60_000 }
+const longWait = { timeout: 60_000 }
 
 /** kafkajs clients that disconnect before their broker stops. */
 function clientsOf({ bootstrapServers }: { readonly bootstrapServers: string }) {
@@ -48,8 +48,8 @@ function clientsOf({ bootstrapServers }: { readonly bootstrapServers: string }) 
       const seen: string[] = []
       await consumer.subscribe({ topic, fromBeginning: true })
       await consumer.run({ eachMessage: async ({ message }) => void seen.push(String(message.value)) })
-      await expect.poll(() => seen.toSorted(), retryingWhileBusy).toEqual(values)
-      await expect.poll(() => this.offset(), retryingWhileBusy).toBe(offset)
+      await expect.poll(() => seen.toSorted(), longWait).toEqual(values)
+      await expect.poll(() => this.offset(), longWait).toBe(offset)
       await consumer.disconnect()
     },
     /** The values that a read_committed consumer gets from `offset` on, up to the value 'last'. */
@@ -61,7 +61,7 @@ function clientsOf({ bootstrapServers }: { readonly bootstrapServers: string }) 
       const seen: string[] = []
       await consumer.subscribe({ topic })
       await consumer.run({ eachMessage: async ({ message }) => void seen.push(String(message.value)) })
-      await expect.poll(() => seen, retryingWhileBusy).toContain('last')
+      await expect.poll(() => seen, longWait).toContain('last')
       return seen
     },
     async offset() {
@@ -111,7 +111,7 @@ test('kafkajs gets no record of overlapping aborted transactions, wherever it st
   for (const transaction of [a, b, c, c, b, a]) await transaction!.send({ topic, messages: [{ value: 'aborted' }] })
   // The markers are at offsets 6, 7 and 8.
   for (const transaction of [c, a, b]) await transaction!.abort()
-  await expect.poll(end, retryingWhileBusy).toBe(9)
+  await expect.poll(end, longWait).toBe(9)
   const last = await producers[2]!.transaction()
   await last.send({ topic, messages: [{ value: 'last' }] })
   await last.commit()
@@ -174,11 +174,11 @@ test('a transaction over three brokers commits after its coordinator was killed'
   const resources = [{ type: 2, name: stateTopic, configNames: ['min.insync.replicas'] }]
   const described = await clients.admin.describeConfigs({ resources, includeSynonyms: false })
   expect(described.resources[0]?.configEntries).toMatchObject([{ configValue: '2' }])
-  await cluster.waitForInSync({ timeoutMs: retryingWhileBusy.timeout })
+  await cluster.waitForInSync({ timeoutMs: longWait.timeout })
   const coordinator = await cluster.waitForLeader(stateTopic, 0)
   await coordinator.kill()
   await coordinator.start()
-  await cluster.waitForInSync({ timeoutMs: retryingWhileBusy.timeout })
+  await cluster.waitForInSync({ timeoutMs: longWait.timeout })
   await open.commit()
   await using readers = clientsOf(cluster)
   await readers.expectCommitted(['2', '2', '2'], 2)
@@ -231,7 +231,7 @@ test('a Produce request adds all its partitions to a transaction with one __tran
     await client.request(apis.FindCoordinator, 3, { key: transactionalId, keyType: 1 })
     return await client.request(apis.InitProducerId, 2, { transactionalId, transactionTimeoutMs: 600_000 })
   }
-  await expect.poll(init, retryingWhileBusy).toMatchObject({ errorCode: ErrorCode.NONE })
+  await expect.poll(init, longWait).toMatchObject({ errorCode: ErrorCode.NONE })
   const { producerId, producerEpoch } = await init()
   const countStateRecords = async () =>
     (await readPartition(client, stateTopic, 0)).flatMap(({ records }) => records).length

@@ -9,7 +9,7 @@ import { launchBrowser } from './browser.ts'
 const pictures = process.env.ROOKERY_PICTURES
 export const desktop = { width: 1120, height: 680 }
 export const phone = { width: 360, height: 740 }
-export const retryingWhileBusy = { timeout: 60_000 }
+export const longWait = { timeout: 60_000 }
 export const hostile = `<img src=x onerror=alert(1)>"'\\"</script>&a=%#/../\${1}`
 
 const wide = { width: 1360, height: 800 }
@@ -44,9 +44,7 @@ export const tab = (name: string) =>
   page.getByRole('main').getByRole('navigation').getByRole('link', { name, exact: true })
 
 export async function shows(text: string | RegExp, where = page.getByRole('main')): Promise<void> {
-  await expect
-    .poll(async () => (await where.allInnerTexts()).join(' ').replace(/\s+/g, ' '), retryingWhileBusy)
-    .toMatch(text)
+  await expect.poll(async () => (await where.allInnerTexts()).join(' ').replace(/\s+/g, ' '), longWait).toMatch(text)
 }
 
 /** The words in tables and dialogs that have a box on more than one line. `word` needs the flag `g`. */
@@ -70,7 +68,7 @@ export async function untilCharted(title: string, work: (round: number) => Promi
     const points = (await line.count()) === 0 ? '' : await line.getAttribute('points')
     return points?.split(' ').filter((point) => Number(point.split(',')[1]) < 100).length
   }
-  await expect.poll(heights, { ...retryingWhileBusy, interval: 500 }).toBeGreaterThan(pictures === undefined ? 0 : 4)
+  await expect.poll(heights, { ...longWait, interval: 500 }).toBeGreaterThan(pictures === undefined ? 0 : 4)
 }
 
 /** Reaches a control with Tab alone. */
