@@ -51,6 +51,8 @@ export class SegmentStore {
   #syncedNames = 0
   #mustSyncParent = false
   #snapshotOffset: Offset
+  /** The rolls whose snapshot could not be stored. */
+  #lostSnapshots: readonly Offset[] = []
 
   /** `segments` may be empty. `snapshotOffset` is the newest snapshot's offset, or -1 if there is none. */
   constructor(options: {
@@ -262,7 +264,12 @@ export class SegmentStore {
       // A snapshot can be read only once, so a sync after a full disk must not try it again.
       this.#rolled.shift()
       this.touchIndexes(segment)
-      await this.storeSnapshot(snapshotOffset, snapshot)
+      try {
+        await this.storeSnapshot(snapshotOffset, snapshot)
+      } catch (error) {
+        this.#lostSnapshots = [...this.#lostSnapshots, snapshotOffset]
+        throw error
+      }
     }
     // Nothing else may name the new segment for some seconds, so its loss would leave a log that looks whole.
     if (rolled.length > 0 && this.#environment.isInCluster) active.createIndexFile()
@@ -323,6 +330,11 @@ export class SegmentStore {
   async storeSnapshot(offset: Offset, content: FileContent): Promise<void> {
     await this.#environment.handles.store(join(this.directory, snapshotName(offset)), content)
     this.#snapshotOffset = offset
+  }
+
+  /** True if the roll at `offset` could not store its snapshot. The segment before it counts as closed all the same. */
+  hasLostSnapshot(offset: Offset): boolean {
+    return this.#lostSnapshots.includes(offset)
   }
 
   /** The newest snapshot that is stored is at `offset`; -1: there is none. */

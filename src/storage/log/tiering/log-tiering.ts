@@ -7,10 +7,11 @@ import { bytesFrom, countExpired } from '../cleaning/retention.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { EpochEntry } from '../epoch-cache.ts'
 import type { LogState } from '../log-state.ts'
-import { snapshotName } from '../producers/producer-replay.ts'
+import { replayProducers, snapshotName } from '../producers/producer-replay.ts'
 import { isSoundSnapshot, maxSnapshotBytes } from '../producers/producer-snapshot.ts'
 import type { LogRemover } from '../removal/log-remover.ts'
 import type { Restore, StartOver, StoreExpiry } from '../removal/removal.ts'
+import { PartitionFiles } from '../segments/partition-files.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import type { ReadOptions, ReadResult } from '../types.ts'
@@ -23,6 +24,7 @@ interface LogTieringParts extends TieredReadsParts {
   readonly log: TieredReadsParts['log'] & {
     readonly config: TopicConfig
     readonly highWatermark: Offset
+    readonly cleanedOffset: Offset
     readonly isOnline: boolean
     readonly isReadable: boolean
     flush(): Promise<void>
@@ -176,10 +178,14 @@ export class LogTiering implements TierableLog {
     this.#awaitedUploadOffset = this.#spaceOffset = -1
   }
 
-  /** Call it before the checkpoint gets a new log start. See `loadedTiering`. A full disk must still let the log start move. */
+  /**
+   * Call it before the checkpoint gets a new log start. A full disk must still let the log start move, so the marker is then
+   * written only for a log start that `loadedTiering` would not believe without it: one that equals the local start.
+   */
   async storeLogStart(offset: Offset): Promise<void> {
     const { log } = this.#parts
-    if (this.#generation !== undefined && log.isOnline) await this.#writeMarker(offset, log.localStartOffset)
+    const isNeeded = log.isOnline || offset === log.localStartOffset
+    if (this.#generation !== undefined && isNeeded) await this.#writeMarker(offset, log.localStartOffset)
   }
 
   async #writeMarker(logStartOffset: Offset, localStartOffset: Offset, allEpochs = this.leaderEpochs()): Promise<void> {
@@ -256,12 +262,35 @@ export class LogTiering implements TierableLog {
     while (count > 0 && segments[count]!.baseOffset > safeOffset) count--
     if (count === 0) return
     const { baseOffset: offset } = segments[count]!
+    if (offset > log.logStartOffset && store.hasLostSnapshot(offset)) await this.#rebuildSnapshot(offset)
     const removal = { cause: 'local-retention', offset, uploadedEndOffset: this.#removableEndOffset } as const
     const delayMs = segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs
     await remover.removeUploaded(removal, delayMs, () => {
       this.#maxTimestamp = this.#currentRemote?.maxTimestampBelow(offset)
       return this.#writeMarker(log.logStartOffset, offset)
     })
+  }
+
+  /** Once the segments below `offset` are gone, only its snapshot knows their producers. The marker's sync makes its name durable. */
+  async #rebuildSnapshot(offset: Offset): Promise<void> {
+    const { log, store, environment } = this.#parts
+    const { directory } = store
+    const { snapshots } = await PartitionFiles.list(environment.platform.files, directory)
+    const { producers } = await replayProducers({
+      environment,
+      directory,
+      segments: store.segments.slice(0, store.indexOf(offset)),
+      upTo: offset,
+      snapshots: snapshots.filter((each) => each < offset),
+      highWatermark: log.highWatermark,
+      cleanedOffset: log.cleanedOffset,
+      verifyCrcBelow: environment.isInCluster ? offset : 0,
+    })
+    try {
+      await environment.handles.store(join(directory, snapshotName(offset)), producers.snapshot())
+    } finally {
+      producers.release()
+    }
   }
 
   // For the uploader

@@ -14,6 +14,7 @@ import { scaled } from '../../../../support/scale.ts'
 import { seedsOf } from '../../../../support/seeds.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'
 import {
+  append,
   directory,
   drawing,
   inCluster,
@@ -287,6 +288,42 @@ describe('the order of the changes on the disk', () => {
     host.crash()
     host.restart()
     await expectState((await open(tiered)).log)
+  })
+})
+
+describe('a full disk', () => {
+  test('keeps the producers of removed segments, although the snapshot of a roll could not be created', async () => {
+    const { simulation, host, remote, run, open, fill } = node()
+    const { logs, log } = await open(tiered)
+    await fill(log, 40)
+    remote.uploadedEndOffset = 40
+    host.disk.failNext({ operation: 'open', path: /40\.snapshot$/, code: 'ENOSPC' })
+    await expect(run(log.tiering.removeUploaded())).rejects.toThrow('Disk full')
+    await simulation.runFor(11_000)
+    const reopened = await run(openLog(logs, tiered))
+    expect([log.localStartOffset, reopened.isOnline, reopened === log]).toEqual([40, true, false])
+    const records = [{ timestamp: firstMs + 39, value: Buffer.alloc(10) }]
+    const sent = buildBatch({ producerId: 0, producerEpoch: 0, baseSequence: 13, records })
+    const retry = await run(append(reopened, sent, { leaderEpoch: epochAt(39) }))
+    expect([retry, reopened.logEndOffset]).toMatchObject([{ ok: true, baseOffset: 39 }, 40])
+  })
+
+  test('keeps a log start that has reached the local start', async () => {
+    const { simulation, host, run, openShortened } = node()
+    const { logs, log } = await openShortened()
+    host.disk.failNext({ operation: 'write', path: /\.log$/, code: 'ENOSPC' })
+    await expect(
+      run(
+        (async () => {
+          log.appendAsFollower(batchAt(40))
+          await log.flush()
+        })(),
+      ),
+    ).rejects.toThrow('Disk full')
+    expect(await run(log.remove({ cause: 'leader-log-start', offset: 30 }))).toBe(true)
+    await simulation.runFor(11_000)
+    const reopened = await run(openLog(logs, keepsLittle))
+    expect([log.logStartOffset, reopened.isOnline, reopened.logStartOffset]).toEqual([30, true, 30])
   })
 })
 
