@@ -15,7 +15,8 @@ describeWithPeer('openssl', 'three processes with TLS, logins and ACLs', () => {
   test('lose nothing, double nothing and tell nothing twice differently, under faults of each kind', async () => {
     const faults = ['kill one', 'one hears nobody', 'suspend one', 'stalled disk', 'disk errors', 'kill all']
     const { violations, history, logs } = await runChaos({ seed: 1, isSecured: true, faults, maxFaults: faults.length })
-    expect(violations).toEqual([])
+    // A report shows only the message, which would cut the objects short.
+    expect(violations, JSON.stringify(violations)).toEqual([])
     // Disks did fail.
     expect([...logs.values()].join()).toContain('injected')
     expect(history.appends.filter(({ outcome }) => outcome === 'ok').length).toBeGreaterThan(500)

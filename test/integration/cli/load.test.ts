@@ -17,7 +17,7 @@ async function loadedFolders(args: readonly string[]): Promise<string[]> {
     `import { registerHooks } from 'node:module'
     const folders = new Set()
     registerHooks({ load(url, context, next) {
-      const match = /\\/src\\/([\\w-]+)\\//.exec(url)
+      const match = /\\/src\\/(cli|[\\w-]+\\/[\\w-]+)\\//.exec(url)
       if (match !== null) folders.add(match[1])
       return next(url, context)
     } })
@@ -29,10 +29,14 @@ async function loadedFolders(args: readonly string[]): Promise<string[]> {
 }
 
 test('a command loads what it needs and nothing of the broker', async () => {
-  expect(await loadedFolders(['--version'])).toEqual(['base', 'cli'])
-  expect(await loadedFolders(['completion', 'bash'])).toEqual(['base', 'cli'])
+  expect(await loadedFolders(['--version'])).toEqual(['cli', 'foundation/base'])
+  expect(await loadedFolders(['completion', 'bash'])).toEqual(['cli', 'foundation/base'])
   await using broker = await startBroker({ topics: ['orders'] })
-  const client = ['base', 'cli', 'client', 'network', 'platform', 'protocol']
+  const client = [
+    'cli',
+    'client/engine',
+    ...['base', 'network', 'platform', 'protocol'].map((name) => `foundation/${name}`),
+  ]
   for (const command of [['topics', 'list'], ['consume', 'orders', '--last', '1'], ['groups', 'list'], ['cluster']]) {
     expect(await loadedFolders([...command, '-b', broker.bootstrapServers]), command.join(' ')).toEqual(client)
   }
