@@ -105,12 +105,16 @@ export function otherCostlyRequests(): CostlyInput[] {
       await Promise.all(range(count).map(() => send(node, frame)))
     },
   })
-  const listTransactions = (title: string, transactionalIdPattern: string): CostlyInput => ({
+  const listTransactions = (
+    title: string,
+    transactionalIdPattern: string,
+    idLengths = range(20).map(() => 45),
+  ): CostlyInput => ({
     title: `ListTransactions: ${title}`,
     async send({ client }) {
-      for (const id of range(20))
+      for (const [id, length] of idLengths.entries())
         await client.request(apis.InitProducerId, 4, {
-          transactionalId: `${id}`.padEnd(45, 'x'),
+          transactionalId: `${id}`.padEnd(length, 'x'),
           transactionTimeoutMs: 1000,
         })
       await client.request(apis.ListTransactions, 2, {
@@ -147,7 +151,7 @@ export function otherCostlyRequests(): CostlyInput[] {
       },
     },
     listTransactions('the largest pattern', '(.?){999}'),
-    listTransactions('a short pattern with a huge program', '(.?){999}'.repeat(100)),
+    listTransactions('a short pattern with a huge program', '(.?){999}'.repeat(100), [1000]),
     {
       title: 'ConsumerGroupHeartbeat: a thousand large patterns of one member',
       async send({ client }) {

@@ -41,6 +41,11 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
         text: 'maxPatternSize = 4000',
         without: 'maxPatternSize = 1e9',
       },
+      {
+        file: 'src/broker/api/handlers/list-transactions.ts',
+        text: 'maxMatchSteps = 2_000_000',
+        without: 'maxMatchSteps = 1e15',
+      },
     ],
     inputs: ['ListTransactions: a short pattern with a huge program'],
     failure: /heap (limit|out of memory)|A turn took/,
