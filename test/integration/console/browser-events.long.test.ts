@@ -10,9 +10,9 @@ import {
   hostile,
   inspect,
   link,
+  longWait,
   page,
   press,
-  retryingWhileBusy,
   shows,
   table,
   tabTo,
@@ -118,7 +118,7 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
     const id = await registry.register('sales-value', schemaOf())
     await page.goto(`${url}#/messages?topic=sales`)
     await button('New message').click()
-    await expect.poll(() => field('Value').inputValue(), retryingWhileBusy).toBe('{\n  "item": "",\n  "count": 1\n}')
+    await expect.poll(() => field('Value').inputValue(), longWait).toBe('{\n  "item": "",\n  "count": 1\n}')
     await inspect('send-schema')
     await field('Value schema').fill(hostile)
     await shows(`There is no subject or schema id ${hostile}`, dialog())
@@ -270,7 +270,7 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
     const groupAcls = async () =>
       (await callConsole(address, 'acls')).rows?.filter((acl) => acl.resourceType === 'group')
     await expect
-      .poll(groupAcls, retryingWhileBusy)
+      .poll(groupAcls, longWait)
       .toMatchObject([{ permission: 'deny', host: '10.0.0.0/8', resourceName: hostile }])
     await button('Delete: Allow User:admin alter on the cluster').click()
     await shows(/Everyone may then use the cluster.*can lock out/, dialog())

@@ -14,10 +14,10 @@ import {
   hostile,
   inspect,
   link,
+  longWait,
   page,
   phone,
   press,
-  retryingWhileBusy,
   shows,
   tab,
   table,
@@ -61,7 +61,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
       const { waiting, running, failed } = await emails.counts()
       return waiting === 0 && running === 1 && failed === 9
     }
-    await until(hasSettled, 'only the job that hangs is left', retryingWhileBusy.timeout, 100)
+    await until(hasSettled, 'only the job that hangs is left', longWait.timeout, 100)
     await broker.clock.advance(40_000)
     await using thumbnails = await openQueue(target('thumbnails'))
     await thumbnails.addMany([{ value: 1 }, { value: 2 }])
@@ -224,7 +224,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await using queue = await openQueue(target('markup'))
     await queue.add(Buffer.from(hostile), { id: hostile })
     const worker = await work({ ...target('markup'), group: hostile, from: 'earliest' }, (job) => job.reject(hostile))
-    await expect.poll(() => queue.counts(), retryingWhileBusy).toMatchObject({ waiting: 0, running: 0 })
+    await expect.poll(() => queue.counts(), longWait).toMatchObject({ waiting: 0, running: 0 })
     await worker.stop()
     await queue.add(Buffer.from(hostile), { id: hostile })
     await link('Home').click()
@@ -252,13 +252,13 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
       await broker.waitForConsumers('shipping')
       await page.goto(`${url}#/group?group=shipping`)
       const stretches = page.getByRole('img', { name: /^Messages went/ }).locator('polyline')
-      await expect.poll(() => stretches.count(), retryingWhileBusy).toBe(1)
+      await expect.poll(() => stretches.count(), longWait).toBe(1)
       await link('Groups').click()
       await shows(/shipping Stable Stuck for 3\d s\?/)
       await inspect('stuck-groups')
       await link('shipping').click()
       await shows(/has not moved in orders-0 for at least \d+ s, .* stuck on offset 7/)
-      await expect.poll(() => stretches.count(), retryingWhileBusy).toBe(2)
+      await expect.poll(() => stretches.count(), longWait).toBe(2)
       await shows('Grey: not recorded, because this page was not open')
       await inspect('stuck-group')
     } finally {
@@ -299,6 +299,6 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await inspect('stopped-writes')
     expect(await value()).toBe('1')
     await button('Change it anyway').click()
-    await expect.poll(value, retryingWhileBusy).toBe('2')
+    await expect.poll(value, longWait).toBe('2')
   })
 })

@@ -17,10 +17,10 @@ import {
   hostile,
   inspect,
   link,
+  longWait,
   page,
   phone,
   press,
-  retryingWhileBusy,
   shows,
   tab,
   table,
@@ -119,9 +119,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await shows(/12 messages.*searched all 60 offsets.*In the value: …5,"status":"refunded"/)
     await inspect('messages')
     await press(button('Offset 18 of partition 1'))
-    await expect
-      .poll(() => dialog().textContent(), retryingWhileBusy)
-      .toContain('{\n  "order": 1055,\n  "status": "refunded",')
+    await expect.poll(() => dialog().textContent(), longWait).toContain('{\n  "order": 1055,\n  "status": "refunded",')
     expect(await dialog().locator('pre mark').allTextContents()).toEqual(['refunded'])
     await inspect('message')
     await page.keyboard.press('Escape')
@@ -233,7 +231,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await using own = await startBroker({ topics: ['jobs:2'] })
     await own.produce('jobs', { value: 'first' })
     const worker = await work({ bootstrapServers: own.brokers, topic: 'jobs', group: 'workers' }, () => {})
-    await own.waitForQueue('workers', 'jobs', { timeoutMs: retryingWhileBusy.timeout }).finally(() => worker.stop())
+    await own.waitForQueue('workers', 'jobs', { timeoutMs: longWait.timeout }).finally(() => worker.stop())
     await own.produce('jobs', { value: 'second' })
     const client = await connect(own.bootstrapServers)
     onTestFinished(() => client.close())
@@ -245,7 +243,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
         rebalanceTimeoutMs: 300_000,
       }
       const join = () => client.request(apis.ConsumerGroupHeartbeat, 1, { groupId: 'readers', memberId, ...fields })
-      await expect.poll(join, retryingWhileBusy).toMatchObject({ errorCode: 0 })
+      await expect.poll(join, longWait).toMatchObject({ errorCode: 0 })
     }
     await page.goto(`${await own.console()}#/groups`)
     await shows(/readers Reconciling .*consumer workers Empty jobs .*1 share/)
@@ -308,7 +306,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
       await page.keyboard.press('Escape')
 
       await page.getByLabel('Read-only').check()
-      await expect.poll(() => page.locator('td.actions button').count(), retryingWhileBusy).toBe(0)
+      await expect.poll(() => page.locator('td.actions button').count(), longWait).toBe(0)
       expect(await page.getByRole('button', { name: /2 failed jobs/ }).count()).toBe(0)
       await page.getByLabel('Read-only').uncheck()
       await press(button('Retry emails-0@0'))
@@ -470,10 +468,10 @@ describeWithPeer('chromium', 'the console in a browser', () => {
       const [download] = await Promise.all([page.waitForEvent('download'), button('Download value').click()])
       expect((await readFile(await download.path(), 'utf8')) === value).toBe(true)
       await button('Copy key').click()
-      await expect.poll(clipboard, retryingWhileBusy).toBe('0xff00000100000000000001')
+      await expect.poll(clipboard, longWait).toBe('0xff00000100000000000001')
       await button('Copy value').click()
       await expect
-        .poll(() => page.evaluate('navigator.clipboard.readText().then((text) => text.length)'), retryingWhileBusy)
+        .poll(() => page.evaluate('navigator.clipboard.readText().then((text) => text.length)'), longWait)
         .toBe(value.length)
     }
   })
@@ -546,10 +544,10 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await commit(cluster, ['a', 'b', 'c'], 'single', [1, 1, 1])
     for (const each of urls) {
       await expect
-        .poll(async () => (await callConsole(each, 'messages', { topic: 'single' })).records.length, retryingWhileBusy)
+        .poll(async () => (await callConsole(each, 'messages', { topic: 'single' })).records.length, longWait)
         .toBe(9)
       await expect
-        .poll(async () => (await callConsole(each, 'groups')).rows.map(({ lag }) => lag), retryingWhileBusy)
+        .poll(async () => (await callConsole(each, 'groups')).rows.map(({ lag }) => lag), longWait)
         .toEqual([6, 6, 6])
     }
 
@@ -575,7 +573,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
 
     await cluster.node(3).kill()
     await expect
-      .poll(async () => (await callConsole(urls[0]!, 'status')).problems, retryingWhileBusy)
+      .poll(async () => (await callConsole(urls[0]!, 'status')).problems, longWait)
       .toContainEqual(expect.stringMatching(/^Node 3 is down: \d+ partitions have 2 of 3 replicas, 1 is offline$/))
     await link('Topics').click()
     await link('What to do').click()
