@@ -81,7 +81,9 @@ test('records that a follower cut for a restored leader are found, read and disc
   await write('orders', 1, 'ab')
   // The snapshot is of the node's latest run, so nothing shows that it is old. The metadata log is on another volume.
   const [data, snapshot] = [folderOf(1), join(cluster.folder, 'snapshot')]
-  await cp(data, snapshot, { recursive: true, filter: (path) => basename(path) !== '__cluster_metadata-0' })
+  // The node is running, so a temporary file may be renamed during the copy.
+  const isCopied = (path: string) => basename(path) !== '__cluster_metadata-0' && !path.endsWith('.tmp')
+  await cp(data, snapshot, { recursive: true, filter: isCopied })
   await write('orders', 1, 'cde')
   await stop(2)
   await kill(1)

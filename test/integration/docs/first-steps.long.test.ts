@@ -83,7 +83,7 @@ test('a new project installs Rookery, passes its first test and runs a job twice
   for (const name of ['first.test.ts', 'failover.mjs', 'remind.mjs']) {
     await writeFile(join(cwd, name), readmeExample(`file=${name}`, address))
   }
-  expect(await run('node --version')).toMatch(/^v20\./)
+  expect(await run('node --version')).toMatch(/^v20\./m)
   await run(`npm init --yes\n${readmeExample('install', '')}`)
   await writeFile(join(cwd, 'concurrent.mjs'), concurrentSends)
   expect(await run('npx node concurrent.mjs')).toContain('50 stored')
