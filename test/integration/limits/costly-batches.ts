@@ -82,7 +82,9 @@ interface Stage {
   readonly topic: string
 }
 
-const inBroker: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+type Uses = Readonly<Record<string, (stage: Stage) => Promise<void>>>
+
+const inBroker: Uses = {
   fetch: (stage) => expectWhole(stage.node.client, stage),
   async 'search by time'({ node, topic }) {
     for (const timestamp of [1n, -3n]) {
@@ -171,7 +173,7 @@ const inBroker: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
 }
 
-const inCommands: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+const inCommands: Uses = {
   'command consume': ({ node, topic }) => rookery(node, 'consume', topic, '--exit', '--details', ...on(node)),
   'command consume as JSON': ({ node, topic }) => rookery(node, 'consume', topic, '--exit', '--json', ...on(node)),
   'command consume from a queue': ({ node, topic }) =>
@@ -199,13 +201,21 @@ const inCommands: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   },
 }
 
-export function costlyBatches(): CostlyInput[] {
+export function costlyBatchesInBroker(): CostlyInput[] {
+  return costlyBatches(inBroker)
+}
+
+export function costlyBatchesInCommands(): CostlyInput[] {
+  return costlyBatches(inCommands)
+}
+
+export function costlyBatches(uses: Uses = { ...inBroker, ...inCommands }): CostlyInput[] {
   let built: { readonly topic: string; readonly batch: Buffer } | undefined
   const storedOn = new WeakMap<CostlyNode, string>()
   return Object.keys(shapes).flatMap((shape) =>
     codecs.flatMap((codec) => {
       const topic = `${shape.replaceAll(' ', '-')}-${codec}`
-      return Object.entries({ ...inBroker, ...inCommands }).map(([use, run]) => ({
+      return Object.entries(uses).map(([use, run]) => ({
         title: `${shape} in ${codec}: ${use}`,
         async send(node: CostlyNode) {
           if (built?.topic !== topic) built = { topic, batch: largestBatch(shape, codec) }

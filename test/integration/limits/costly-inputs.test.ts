@@ -1,4 +1,4 @@
-/** A node with a heap of 256 MB withstands the most costly valid inputs. This is a part of them; the long test has all. */
+/** A node with a heap of 256 MB withstands the most costly valid inputs. This is a part of them; the long tests have all. */
 import { expect, test } from 'vitest'
 import { nodeApis } from '../../../src/broker/api/index.ts'
 import { costlyInputsNamed, faultsOf } from './costly-inputs.ts'

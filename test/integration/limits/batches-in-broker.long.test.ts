@@ -1,0 +1,4 @@
+import { costlyBatchesInBroker } from './costly-batches.ts'
+import { testCostlyInputs } from './withstands.ts'
+
+testCostlyInputs(costlyBatchesInBroker())
