@@ -8,10 +8,11 @@ import type { ServedApi } from '../../../src/broker/api/api.ts'
 import { auditRules } from '../../../src/broker/api/audit/rules.ts'
 import { nodeApis } from '../../../src/broker/api/index.ts'
 import { minResponseLimitBytes } from '../../../src/broker/api/limits/request-limits.ts'
+import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { maxElements } from '../../../src/foundation/protocol/encoding/reader.ts'
 import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
 import { inRange } from '../../../src/foundation/protocol/encoding/versions.ts'
-import { apis, encodeRequest, maxStringBytes } from '../../../src/foundation/protocol/index.ts'
+import { apis, ErrorCode, encodeRequest, maxStringBytes } from '../../../src/foundation/protocol/index.ts'
 import { batchOf, nameFields, usualValues } from '../../simulation/boundaries/conversations.ts'
 import { type Known, requestOf } from '../../simulation/boundaries/requests.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
@@ -20,10 +21,11 @@ import { type CostlyInput, type CostlyNode, existing } from './costly-node.ts'
 
 /** Below the default of socket.request.max.bytes. */
 const maxRequestBytes = 96 * 2 ** 20
-/** Below the limit of text for the node's heap. */
+/** Below the limit of strings for the node's heap, if they have characters outside ASCII. */
 const acceptedTextBytes = 14 * 2 ** 20
-/** The reason of a closed connection must name one of the limits. */
-const limitText = /more than \d+ (elements|bytes)|more elements than its size allows/
+const largestIdPattern = '(.?){999}'.repeat(5)
+/** The reason of a refusal must name one of the limits. */
+const limitText = /more than \d+ (elements|bytes)|more elements than its size allows|larger than \d+ characters/
 
 interface Filling {
   /** Turns the usual value of an element, or of one of its fields, into that of the element with this index. */
@@ -64,6 +66,11 @@ const fillings: Readonly<Record<string, Filling>> = {
   'the longest strings': {
     vary: (usual, field, index) => (isString(field) ? `${index}ā`.padEnd(maxStringBytes - 1, 'x') : usual),
     textBytes: acceptedTextBytes,
+    suits: isString,
+  },
+  'the longest strings in ASCII': {
+    vary: (usual, field, index) => (isString(field) ? `${index}`.padEnd(maxStringBytes, 'x') : usual),
+    textBytes: 2 * acceptedTextBytes,
     suits: isString,
   },
   // One character outside Latin-1 doubles the heap of a string.
@@ -109,19 +116,17 @@ export function otherCostlyRequests(): CostlyInput[] {
     title: string,
     transactionalIdPattern: string,
     idLengths = range(20).map(() => 45),
+    connectionCount = 1,
   ): CostlyInput => ({
     title: `ListTransactions: ${title}`,
-    async send({ client }) {
+    async send(node) {
       for (const [id, length] of idLengths.entries())
-        await client.request(apis.InitProducerId, 4, {
+        await node.client.request(apis.InitProducerId, 4, {
           transactionalId: `${id}`.padEnd(length, 'x'),
           transactionTimeoutMs: 1000,
         })
-      await client.request(apis.ListTransactions, 2, {
-        stateFilters: [],
-        producerIdFilters: [],
-        transactionalIdPattern,
-      })
+      const request = { stateFilters: [], producerIdFilters: [], transactionalIdPattern }
+      await onConnections(node, connectionCount, (client) => client.request(apis.ListTransactions, 2, request))
     },
   })
   return [
@@ -150,7 +155,8 @@ export function otherCostlyRequests(): CostlyInput[] {
         await Promise.all(range(4).map(() => send(node, frame)))
       },
     },
-    listTransactions('the largest pattern', '(.?){999}'),
+    listTransactions('the largest pattern, on 100 connections at once', largestIdPattern, [20, 20], 100),
+    listTransactions('the largest pattern', largestIdPattern),
     listTransactions('a short pattern with a huge program', '(.?){999}'.repeat(100), [1000]),
     {
       title: 'ConsumerGroupHeartbeat: a thousand large patterns of one member',
@@ -168,14 +174,33 @@ export function otherCostlyRequests(): CostlyInput[] {
   ]
 }
 
+/** Sends one request on each of `count` new connections, all at the same moment. Each must succeed, unless the log names a limit. */
+async function onConnections(
+  node: CostlyNode,
+  count: number,
+  request: (client: KafkaClient) => Promise<{ readonly errorCode: number }>,
+): Promise<void> {
+  const clients = await Promise.all(range(count).map(() => connect(node.process.bootstrapServers, 300_000)))
+  const logLength = node.process.program.stdout.length
+  try {
+    const responses = await Promise.all(clients.map(request))
+    if (responses.some(({ errorCode }) => errorCode !== ErrorCode.NONE)) await untilLimitIsNamed(node, logLength)
+  } finally {
+    for (const client of clients) client.close()
+  }
+}
+
 async function send(node: CostlyNode, frame: readonly Buffer[]): Promise<void> {
-  const { program } = node.process
-  const logLength = program.stdout.length
+  const logLength = node.process.program.stdout.length
   const sizeBytes = await node.exchange(frame)
-  if (sizeBytes === undefined) {
-    const isLogged = () => limitText.test(program.stdout.slice(logLength))
-    await program.until(isLogged, 'it names the limit for which it closed the connection', 5000)
-  } else if (sizeBytes > minResponseLimitBytes) throw new Error(`The response has ${sizeBytes} bytes`)
+  if (sizeBytes === undefined) await untilLimitIsNamed(node, logLength)
+  else if (sizeBytes > minResponseLimitBytes) throw new Error(`The response has ${sizeBytes} bytes`)
+}
+
+/** Looks only at what the node has logged after its first `logLength` characters. */
+async function untilLimitIsNamed({ process: { program } }: CostlyNode, logLength: number): Promise<void> {
+  const isLogged = () => limitText.test(program.stdout.slice(logLength))
+  await program.until(isLogged, 'it names the limit for which it refused the request', 5000)
 }
 
 interface List {

@@ -37,8 +37,8 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
   'size-of-patterns': {
     edits: [
       {
-        file: 'src/broker/coordinators/group/client-pattern.ts',
-        text: 'maxPatternSize = 4000',
+        file: 'src/broker/api/handlers/list-transactions.ts',
+        text: 'maxPatternSize = 20_000',
         without: 'maxPatternSize = 1e9',
       },
       {
@@ -69,7 +69,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     failure: outOfHeap,
   },
   'strings-of-a-request': {
-    edits: [{ file: 'src/broker/api/limits/request-limits.ts', text: 'threadBytes / 16', without: 'threadBytes' }],
+    edits: [{ file: 'src/broker/api/limits/request-limits.ts', text: 'threadBytes / 8', without: 'threadBytes' }],
     inputs: ['AlterConfigs resources: the longest strings in the largest request'],
     failure: outOfHeap,
   },

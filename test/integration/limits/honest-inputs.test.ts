@@ -63,6 +63,11 @@ test('requests with 10,000 partitions keep their order on a connection', async (
   expect(await Promise.all([10_000, 1, 30_000, 1, 10_000].map(produce))).toEqual([0, 1, 2, 3, 4])
 })
 
+test('a request may name 100,000 groups whose ids are as long as the longest topic name', async () => {
+  const groups = range(100_000).map((i) => `${i}`.padEnd(249, '-billing'))
+  expect((await client.request(apis.DescribeGroups, 5, { groups })).groups).toHaveLength(groups.length)
+})
+
 test('100,000 groups are listed and described', { tags: ['long'], timeout: 600_000 }, async () => {
   await using roomy = await CostlyNode.start()
   const groups = range(100_000).map((i) => `billing-service-${i}`)

@@ -18,7 +18,7 @@ export const listTransactions = defineApi({
   async handle(request, context) {
     const { permissions, services, connection } = context
     const text = request.transactionalIdPattern ?? ''
-    const pattern = text === '' ? undefined : await compilePattern(text)
+    const pattern = text === '' ? undefined : await compilePattern(text, maxPatternSize)
     if (typeof pattern === 'string') return refusePattern(pattern, context)
     const listed = await services.transactions.list()
     if (!listed.ok) return { body: refused(errorCodeOf(listed.reason)) }
@@ -58,6 +58,8 @@ export const listTransactions = defineApi({
   errorResponse: (_request, errorCode) => refused(errorCode),
 })
 
+/** With its repetitions written out. An id may be long, so a pattern may well have several parts like `[a-z]{1,1000}`. */
+const maxPatternSize = 20_000
 /** The pattern's size times the length of one id. A match cannot be interrupted, and this many steps take about 40 ms. */
 const maxMatchSteps = 2_000_000
 

@@ -18,12 +18,12 @@ import type { DataServices } from '../services.ts'
 export const minResponseLimitBytes = 128 * 1024 * 1024
 /** Estimates of the heap for an element and for a byte of a string, from the request to the response. */
 const bytesPerElement = 500
-const bytesPerTextByte = 8
+const bytesPerTextByte = 4
 /** A request below this estimate is not counted. */
 const smallRequestBytes = 1024 * 1024
 
 export function maxTextBytesOf({ threadBytes }: MemoryLimits): number {
-  return Math.floor(threadBytes / 16)
+  return Math.floor(threadBytes / 8)
 }
 
 /** Records don't count. They are not copied, and the memory for responses limits them when they are read. */

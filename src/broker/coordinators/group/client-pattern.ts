@@ -7,8 +7,6 @@
  * the size with all repetitions written out. We estimate it before we compile, because compiling is the first costly step.
  */
 
-/** Bounds the time to compile a pattern, and to match one character. Both run on the event loop. */
-const maxPatternSize = 4000
 /** Folding the case of a range outside ASCII takes up to 10 ms. */
 const maxFoldedRanges = 4
 /** The heap of a compiled pattern: a fixed part, and a part for each unit of its size. */
@@ -25,11 +23,14 @@ export interface ClientPattern {
   readonly sizeBytes: number
 }
 
-/** Returns the reason if the pattern is invalid or too costly. */
-export async function compilePattern(pattern: string): Promise<ClientPattern | string> {
-  const tooLarge = `it is larger than ${maxPatternSize} characters, with its repetitions written out`
-  const estimate = pattern.length > maxPatternSize ? pattern.length : expandedSize(pattern, 0)
-  if (estimate > maxPatternSize) return tooLarge
+/**
+ * Returns the reason if the pattern is invalid or too costly. `maxSize` bounds the time to compile it, and to match one
+ * character. Both run on the event loop.
+ */
+export async function compilePattern(pattern: string, maxSize: number): Promise<ClientPattern | string> {
+  const tooLarge = `it is larger than ${maxSize} characters, with its repetitions written out`
+  const estimate = pattern.length > maxSize ? pattern.length : expandedSize(pattern, 0)
+  if (estimate > maxSize) return tooLarge
   const wideRanges = /\(\?[a-zA-Z]*i/.test(pattern) ? pattern.match(/-(?:\\x\{|[^ -~])/g) : null
   if ((wideRanges?.length ?? 0) > maxFoldedRanges)
     return `it ignores case and has more than ${maxFoldedRanges} ranges outside ASCII`
@@ -37,7 +38,7 @@ export async function compilePattern(pattern: string): Promise<ClientPattern | s
   try {
     const compiled = RE2JS.compile(pattern)
     const size = compiled.programSize()
-    if (size > maxPatternSize + 100) return tooLarge
+    if (size > maxSize + 100) return tooLarge
     return {
       // `compiled.matches` builds a DFA, which takes ten times as long on the worst patterns.
       matches: (text) => compiled.matcher(text).matches(),

@@ -32,7 +32,7 @@ export class Reader {
   #position: number
   #objectsLeft: number
   #elementsLeft = maxElements
-  /** The bytes of all strings so far. */
+  /** The bytes of all strings so far. A string with a character outside ASCII counts twice, as it may in the heap. */
   textBytes = 0
   /** A message with more is malformed. */
   maxTextBytes = maxFrameBytes
@@ -219,13 +219,16 @@ export class Reader {
     if (length === 0) return ''
     if (length > maxStringBytes) this.#badLength('String', length)
     const position = this.#take(length)
-    this.textBytes += length
+    const text = textAt(this.#buffer, position, length)
+    // A byte that is not UTF-8 becomes one U+FFFD.
+    const isAscii = text.length === length && !text.includes('\ufffd')
+    this.textBytes += isAscii ? length : 2 * length
     if (this.textBytes > this.maxTextBytes) {
       throw new MalformedRequestError(
-        `Message holds more than ${this.maxTextBytes} bytes of strings, a sixteenth of the heap`,
+        `Message holds more than ${this.maxTextBytes} bytes of strings, an eighth of the heap`,
       )
     }
-    return textAt(this.#buffer, position, length)
+    return text
   }
 
   #slice(length: number): Buffer | null {

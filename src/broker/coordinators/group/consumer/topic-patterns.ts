@@ -6,6 +6,8 @@ import { type ClientPattern, compilePattern } from '../client-pattern.ts'
 import type { GroupTopics } from '../context.ts'
 import { isSameList } from './partitions.ts'
 
+/** With its repetitions written out. A pattern is matched against every new topic for as long as a member has it. */
+const maxPatternSize = 4000
 /** The longest that matching holds the event loop, give or take one name. */
 const sliceMs = 4
 /** A pattern that no heartbeat has asked for in this time is dropped. */
@@ -80,7 +82,7 @@ export class TopicPatterns {
     // Folding the case of a wide range takes 10 ms. Topic names are ASCII, so nothing is lost.
     if (/\(\?[a-zA-Z]*i/.test(pattern) && /\\x\{|[^ -~]/.test(pattern))
       return 'it ignores case and has characters outside ASCII'
-    const program = await compilePattern(pattern)
+    const program = await compilePattern(pattern, maxPatternSize)
     if (typeof program !== 'string') this.#programs.set(pattern, program)
     return program
   }

@@ -24,6 +24,7 @@ test.each([
   ['payments-.*', 10, ['payments-xxxxxxxxxx'], ErrorCode.NONE],
   ['payments-.*', 32_000, ['payments-'.padEnd(32_009, 'x')], ErrorCode.NONE],
   ['(?i)ZAHLUNG-Ü|[\\p{L}\\p{N}_-]{1,255}', 10, ['payments-xxxxxxxxxx'], ErrorCode.NONE],
+  ['[a-z]{1,1000}-[a-z0-9]{1,1000}-?.{0,255}', 10, ['payments-xxxxxxxxxx'], ErrorCode.NONE],
   ['(.?){999}'.repeat(100), 10, [], ErrorCode.INVALID_REGULAR_EXPRESSION],
   ['(.?){999}', 32_000, [], ErrorCode.INVALID_REGULAR_EXPRESSION],
 ])('ListTransactions bounds the cost of pattern %#', async (transactionalIdPattern, length, ids, errorCode) => {
