@@ -45,6 +45,8 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
 
   npm('run', 'check')
   if (!skipsTests) npm('run', 'test:all')
+  // Ctrl-C also ends the running npm. This process outlives it, to restore the files below.
+  process.on('SIGINT', () => {})
   try {
     npm('version', version, '--no-git-tag-version', '--allow-same-version')
     writeFileSync(
@@ -52,7 +54,8 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
       changelog.replace(unreleased, `## ${version} (${new Date().toISOString().slice(0, 10)})`),
     )
     for (const path of pages) writeFileSync(path, readFileSync(path, 'utf8').replace(fileName, version))
-    npm('pack', '--loglevel=warn')
+    // With `ignore-scripts` in the owner's settings, npm would pack whatever an earlier build has left in dist/.
+    npm('pack', '--ignore-scripts=false', '--loglevel=warn')
     npm('publish', tarball, '--dry-run', '--loglevel=warn')
     // The pack has built the small package too, with the new version.
     npm('run', 'check:client-package')

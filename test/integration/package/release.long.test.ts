@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { writeFiles } from '../../package/projects.ts'
 import { root } from '../../support/manual/readme.ts'
-import { runProgram } from '../../support/processes/programs.ts'
+import { runProgram, startProgram } from '../../support/processes/programs.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const buildsClient = `mkdir -p dist-client && echo "{ \\"name\\": \\"sample-client\\", \\"version\\": \\"$npm_package_version\\" }" > dist-client/package.json`
@@ -47,9 +47,11 @@ async function repository(scripts: Readonly<Record<string, string>> = {}) {
   await shell(
     'git init; git config user.name test; git config user.email test@localhost; git add .; git commit -m first',
   )
-  const release = (...args: string[]) =>
-    runProgram(process.execPath, [join(root, 'scripts/release.ts'), ...args], options)
-  return { shell, release, writes }
+  const script = join(root, 'scripts/release.ts')
+  const release = (...args: string[]) => runProgram(process.execPath, [script, ...args], options)
+  /** Starts a release in a process group of its own, as a terminal does. */
+  const startRelease = () => startProgram('setsid', [process.execPath, script], options)
+  return { shell, release, startRelease, writes }
 }
 
 test('a release packs and tags the next version, and publishes nothing', async () => {
@@ -95,6 +97,35 @@ test.each(['check', 'test:all', 'prepack', 'check:client-package', 'package'])(
     expect(await shell('git status --porcelain; git tag; git log --format=%s')).toBe('first\n')
   },
 )
+
+test("a release packs a new build although npm's settings turn scripts off", async () => {
+  const { shell, release } = await repository({ prepack: `${buildsClient} && cp CHANGELOG.md dist-client/built-from` })
+  await shell('npm run prepack; npm pkg set "files[]=dist-client"; echo ignore-scripts=true > .npmrc')
+  await shell('echo "## 0.9.1" > CHANGELOG.md; git add .; git commit -m second')
+  const { exitCode, output } = await release()
+  expect(exitCode, output).toBe(0)
+  expect(await shell('tar -xOf sample-0.9.1.tgz package/dist-client/built-from')).toBe('## 0.9.1\n')
+})
+
+test('a release that Ctrl-C ends changes nothing', async () => {
+  const { shell, startRelease } = await repository({ package: 'echo archives of $npm_package_version; exec sleep 600' })
+  const program = startRelease()
+  await program
+    .until(({ stdout }) => stdout.includes('archives of 0.10.0'), 'it builds the archives')
+    .finally(() => process.kill(-program.pid, 'SIGINT'))
+  expect((await program.ended()).exitCode).not.toBe(0)
+  expect(await shell('git status --porcelain; git tag; git log --format=%s')).toBe('first\n')
+})
+
+test('a release whose tag could not be signed is repeated with the same version', async () => {
+  const { shell, release } = await repository()
+  await shell('git config tag.gpgSign true; git config gpg.format openpgp; git config gpg.program false')
+  expect((await release()).stderr).toContain('No release: git tag')
+  await shell('git config tag.gpgSign false')
+  const { exitCode, output } = await release()
+  expect(exitCode, output).toBe(0)
+  expect(await shell('git status --porcelain; git tag')).toBe('v0.10.0\n')
+})
 
 test.each([
   ['touch new', 'patch', 'uncommitted changes'],
