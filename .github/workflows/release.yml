@@ -70,9 +70,11 @@ jobs:
           platforms: linux/amd64,linux/arm64
           push: true
           tags: ${{ env.IMAGE }}:${{ steps.release.outputs.version }},${{ env.IMAGE }}:latest
+      # The release stays a draft until it has its archives, because an immutable release takes no more files.
       - name: Publish the archives for rookery deploy
         run: |
-          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 || gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md'
+          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 || gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes 'See CHANGELOG.md'
           gh release upload "$GITHUB_REF_NAME" dist-archives/*.tgz --clobber
+          gh release edit "$GITHUB_REF_NAME" --draft=false
         env:
           GH_TOKEN: ${{ github.token }}
