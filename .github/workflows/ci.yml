@@ -60,7 +60,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests run released commits
       # The runner's user owns the checkout. Tests clone it, and git then checks the path of .git.
       - run: git config --global --add safe.directory '*'
-      - uses: actions/setup-go@v5 # Debian's Go is too old
+      - uses: actions/setup-go@v6 # Debian's Go is too old
         with:
           go-version-file: test/apps/franz-go/go.mod
           cache: false
