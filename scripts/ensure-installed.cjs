@@ -13,9 +13,10 @@ if (!isLink(modules) && !isInstalled()) {
   console.error('Installing dependencies (about 20 seconds, once)')
   const npm = process.platform === 'win32' ? 'npm.cmd' : 'npm'
   // No dependency needs its install script, and a checkout runs without the build that `prepare` makes.
+  // `npm pack --dry-run` passes its flag on through the environment, but needs a real install to list the build.
   const result = spawnSync(
     npm,
-    ['ci', '--include=dev', '--ignore-scripts', '--loglevel=error', '--no-audit', '--no-fund'],
+    ['ci', '--include=dev', '--ignore-scripts', '--dry-run=false', '--loglevel=error', '--no-audit', '--no-fund'],
     {
       cwd: root,
       stdio: ['ignore', 2, 2],
