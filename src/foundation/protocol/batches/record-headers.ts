@@ -159,7 +159,15 @@ export function exposeHeaders(record: { headers: readonly RecordHeader[] }, head
   if (!(headers instanceof EncodedHeaders)) record.headers = headers
   else {
     let list: readonly RecordHeader[] | undefined
-    Object.defineProperty(record, 'headers', { enumerable: true, get: () => (list ??= headerList(headers)) })
+    Object.defineProperty(record, 'headers', {
+      enumerable: true,
+      get: () => (list ??= headerList(headers)),
+      // A short list is a plain field, which JavaScript may assign. That must not fail once a record has more headers.
+      set: (replacement: readonly RecordHeader[]) => {
+        list = replacement
+        exposed.delete(record)
+      },
+    })
     exposed.set(record, headers)
   }
 }

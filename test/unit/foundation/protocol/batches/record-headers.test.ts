@@ -88,3 +88,12 @@ test('an application gets 1,000 headers as a list', () => {
   expect(exposedHeadersOf(record)).toBeInstanceOf(EncodedHeaders)
   expect({ ...record }).toEqual({ headers: list })
 })
+
+test('an application can replace a long list of headers, as it can a short one', () => {
+  const list = Array.from({ length: 40 }, (_, i) => ({ key: `h${i}`, value: Buffer.from(`${i}`) }))
+  const record = { headers: [] as readonly RecordHeader[] }
+  exposeHeaders(record, decoded(batchOf(list)))
+  record.headers = record.headers.slice(1)
+  expect(record.headers).toEqual(list.slice(1))
+  expect(exposedHeadersOf(record)).toEqual(list.slice(1))
+})
