@@ -1,16 +1,21 @@
 import type { Interceptor, RequestContext, ServedApi } from '../broker/api/index.ts'
 import { type Deferred, deferred } from '../foundation/base/index.ts'
-import type { Timers } from '../foundation/platform/index.ts'
+import type { Clock, Timers } from '../foundation/platform/index.ts'
 
-/** A jump of the clock that ends within this real time holds no request. */
-const holdAfterMs = 250
+/** The real time between two checks of a jump's progress. */
+const checkIntervalMs = 1000
+/** A jump that will end within this real time, at its pace so far, holds no request. */
+const maxJumpMs = 30_000
 
 /**
  * Keeps busy clients from holding up a long jump of the manual clock.
  *
  * After each step, `advance` waits until the broker is quiet. A client that sends without a pause never lets it be, and a
- * consumer that joins again after every session timeout adds a step for each 45 s. So once a jump has taken `holdAfterMs`,
- * new requests wait for its end. Holding them from the start would keep a worker's acknowledgement from a short jump.
+ * consumer that joins again after every session timeout adds a step for each 45 s. So once a jump is too slow to end
+ * within `maxJumpMs`, new requests wait for its end.
+ *
+ * Holding them after a fixed time was rejected. A test may advance a day and count on a worker to run each hourly job, or an
+ * hour and count on five retries. Such a jump takes seconds on a slow machine, and the result must not depend on that.
  */
 export class RequestHold implements Interceptor {
   readonly #next: Interceptor
@@ -27,17 +32,26 @@ export class RequestHold implements Interceptor {
     return this.#hold !== undefined || this.#next.isActive
   }
 
-  /** Jumps run in sequence, and each has its own hold. So clients are served between two jumps, however many are queued. */
-  during(jump: () => Promise<void>): Promise<void> {
-    const ended = this.#lastJump.then(() => this.#run(jump))
+  /**
+   * `jump` moves `clock` by `distanceMs`. Jumps run in sequence, and each has its own hold. So clients are served between two
+   * jumps, however many are queued.
+   */
+  during(jump: () => Promise<void>, distanceMs: number, clock: Clock): Promise<void> {
+    const ended = this.#lastJump.then(() => this.#run(jump, distanceMs, clock))
     this.#lastJump = ended.catch(() => undefined)
     return ended
   }
 
-  async #run(jump: () => Promise<void>): Promise<void> {
-    const timer = this.#timers.set(holdAfterMs, () => {
-      this.#hold = deferred()
-    })
+  async #run(jump: () => Promise<void>, distanceMs: number, clock: Clock): Promise<void> {
+    const startMs = clock.monotonic()
+    let elapsedMs = 0
+    const check = (): void => {
+      elapsedMs += checkIntervalMs
+      const doneShare = distanceMs === 0 ? 0 : (clock.monotonic() - startMs) / distanceMs
+      if (elapsedMs > doneShare * maxJumpMs) this.#hold = deferred()
+      else timer = this.#timers.set(checkIntervalMs, check)
+    }
+    let timer = this.#timers.set(checkIntervalMs, check)
     try {
       await jump()
     } finally {

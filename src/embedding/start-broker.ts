@@ -189,7 +189,7 @@ function timeOf(
   const clock: BrokerClock = {
     now: () => still.clock.now(),
     advance: async (ms) => {
-      if (Number.isFinite(ms) && ms >= 0) return await hold.during(() => advance(ms))
+      if (Number.isFinite(ms) && ms >= 0) return await hold.during(() => advance(ms), ms, still.clock)
       throw optionError(`advance: ${shown(ms)} ms: expected 0 or more`)
     },
   }

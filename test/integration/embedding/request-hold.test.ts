@@ -38,7 +38,7 @@ test('clients are served while calls of clock.advance keep overlapping', async (
   const advancing = Promise.all([advanceOn(), advanceOn()])
   // The sends go on for longer than a jump may last before it holds requests.
   let sentCount = 0
-  for (const endMs = performance.now() + 1000; performance.now() < endMs; sentCount++) {
+  for (const endMs = performance.now() + 2500; performance.now() < endMs; sentCount++) {
     const { offset } = await kafka.send('orders', { value: sentCount })
     expect(offset).toBe(sentCount)
   }
