@@ -3,8 +3,8 @@ import { pipeline } from 'node:stream/promises'
 import { deferred, isLoopback, jsonValueCountOf, maxJsonValues } from '../../foundation/base/index.ts'
 import {
   hostNameOf,
-  isForeignName,
   isFromOtherSite,
+  isFromReboundPage,
   type LoopClient,
   limitConnections,
   type WorkKind,
@@ -171,9 +171,9 @@ export class RegistryServer {
   async #call(request: IncomingMessage, stream: SocketStream, client: LoopClient): Promise<unknown> {
     const { headers, url = '', method = '' } = request
     if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
-    if (headers.origin !== undefined && this.#isOpenOnLoopback && isForeignName(hostNameOf(headers))) {
-      const expected =
-        'without logins, a browser must use localhost or an IP address. To allow this name, put it into schema.registry.listeners'
+    const { localPort } = stream.socket
+    if (this.#isOpenOnLoopback && isFromReboundPage(headers, localPort)) {
+      const expected = `without logins, a browser must use localhost or an IP address. A reverse proxy may use any name, on a port other than ${localPort}`
       throw new RegistryError('forbidden', `Host ${quoted(hostNameOf(headers))}: ${expected}`)
     }
     if (this.#running.size >= maxRunningRequests || this.#unsent.get(stream)!.size > maxUnsentPerConnection)
@@ -209,10 +209,7 @@ export class RegistryServer {
     }
   }
 
-  /**
-   * True if only this machine can connect, and nobody logs in. A page in a developer's browser must then not get in. Programs
-   * send no Origin, so they may use any name, such as host.docker.internal.
-   */
+  /** True if only this machine can connect, and nobody logs in. A page in a developer's browser must then not get in. */
   get #isOpenOnLoopback(): boolean {
     const listeners = this.#host.config.schemaRegistryListeners
     return !this.#logins.needsLogin && listeners.every(({ scheme, host }) => scheme === 'http' && isLoopback(host))

@@ -25,3 +25,14 @@ export function hostNameOf({ host = '' }: IncomingHttpHeaders): string {
 export function isForeignName(name: string): boolean {
   return ipAddressOf(name) === undefined && !/(?:^|\.)localhost$/.test(name)
 }
+
+/**
+ * True if a page has reached `localPort` directly, under a foreign name. Programs send no Origin, so they may use any name, such
+ * as host.docker.internal. A page chooses its name, but the browser sends the port that it connects to. So another port in the
+ * Host header means that the user has put a proxy in between.
+ */
+export function isFromReboundPage(headers: IncomingHttpHeaders, localPort: number): boolean {
+  if (headers.origin === undefined || !isForeignName(hostNameOf(headers))) return false
+  const url = URL.parse(`http://${headers.host ?? ''}`)
+  return url === null || Number(url.port || 80) === localPort
+}

@@ -377,12 +377,25 @@ test('a page of another site is rejected, and any host name is accepted', async 
   expect(await withHeaders({ host: 'schema-registry:8081' }).call('GET /subjects')).toEqual([])
 })
 
+/** Sends the headers of a page that calls its own site. */
+function pageAt(origin: string): RegistryClient {
+  return new RegistryClient(broker.schemaRegistryUrl, { headers: { host: new URL(origin).host, origin } })
+}
+
 test('a page whose own name leads to loopback is rejected', async () => {
-  const pageAt = (host: string) =>
-    new RegistryClient(broker.schemaRegistryUrl, { headers: { host, origin: `http://${host}` } })
-  expect(await pageAt('other.example:8081').error(register, avroRecord('a'))).toMatch(/^40301 Host 'other.example'/)
-  expect(await pageAt('localhost:8081').call('GET /subjects')).toEqual([])
+  const { port } = new URL(broker.schemaRegistryUrl)
+  expect(await pageAt(`http://other.example:${port}`).error(register, avroRecord('a'))).toMatch(
+    new RegExp(`^40301 Host 'other.example'.* a port other than ${port}$`),
+  )
+  expect(await pageAt(`http://localhost:${port}`).call('GET /subjects')).toEqual([])
 })
+
+test.each(['http://ui.dev.test', 'http://ui.dev.test:81', 'https://ui.example.org'])(
+  'a page behind a reverse proxy at %s is served',
+  async (origin) => {
+    expect(await pageAt(origin).register('s', avroRecord('a'))).toBeGreaterThan(0)
+  },
+)
 
 test('reset() keeps the schemas, and reset({ schemas: true }) removes them without reusing their ids', async () => {
   const id = await registry.register('s', avroRecord('a'))
