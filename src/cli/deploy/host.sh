@@ -109,16 +109,19 @@ unit_variables() {
     }
   }'
 }
+# usage: export_lines TEXT. A here-document would fail on a full disk, because bash before 5.1 writes it to a file.
+export_lines() {
+  set -f; blanks=$IFS; IFS='
+'
+  for line in $1; do export "${line?}"; done
+  set +f; IFS=$blanks
+}
 # The variables of the unit and its drop-ins may set or fill in settings.
 use_environment() {
-  while IFS= read -r line; do [ -z "$line" ] || export "${line?}"; done <<END
-$(unit_variables)
-END
+  export_lines "$(unit_variables)"
   for file in $(property EnvironmentFiles | cut -d ' ' -f 1); do
     [ -r "$file" ] || continue
-    while IFS= read -r line; do [ -z "$line" ] || export "${line?}"; done <<END
-$(sed -n -e 's/\r$//' -e "s/=[\"']\(.*\)[\"']$/=\1/" -e '/^[A-Za-z_][A-Za-z_0-9]*=/p' "$file")
-END
+    export_lines "$(sed -n -e 's/\r$//' -e "s/=[\"']\(.*\)[\"']$/=\1/" -e '/^[A-Za-z_][A-Za-z_0-9]*=/p' "$file")"
   done
 }
 # Runs start --check in a copy of the node's home that has the new files, and links to all others.

@@ -7,6 +7,7 @@ import type { Hosts } from '../../../src/cli/deploy/hosts.ts'
 import type { DeployNote } from '../../../src/cli/deploy/model.ts'
 import { readWanted } from '../../../src/cli/deploy/wanted.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { describeWithPeer } from '../../support/processes/peers.ts'
 import { runProgram } from '../../support/processes/programs.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { bare } from '../../unit/cli/deploy/hosts.ts'
@@ -156,4 +157,22 @@ use_environment
 printf '%s|' "$A" "$B" "$C" "$D"`
   const { stdout } = await runProgram('sh', ['-c', script])
   expect(stdout.trim()).toBe(String.raw`pa$s;(x)|two "words" $HOME \|*||`)
+})
+
+describeWithPeer('bash', 'a host whose sh is bash 4', () => {
+  test("the variables of a node's unit are read on a full disk", async () => {
+    await using folder = await temporaryFolder()
+    const file = join(folder.path, 'variables')
+    await appendFile(file, "B='two words'\n")
+    // Before version 5.1, bash writes every here-document to a file. The limit makes that fail as a full disk does.
+    const script = `${definitionsOf('token', { file })}
+property() { if [ "$1" = Environment ]; then echo A=one; else echo "$file (ignore_errors=no)"; fi; }
+BASH_COMPAT=44; trap '' XFSZ; ulimit -f 0
+use_environment
+printf '%s|' "$A" "$B"`
+    expect(await runProgram('bash', ['--posix', '-c', script])).toMatchObject({
+      stdout: '\none|two words|',
+      stderr: '',
+    })
+  })
 })
