@@ -10,12 +10,12 @@
  *
  * The first two are pauses. They spare internal topics, whose coordinators would take longer to load. They end for a partition
  * when the disk of its leader or of a follower is nearly full. A follower never moves its own log start by retention during a
- * pause, even on a full disk: it asks its leader (see `FullFollowers`).
+ * pause, even on a full disk: it asks its leader (see `FullFollowers`). If the partition has no leader, each full replica deletes.
  * The next two are holds. The last one is part of the settings that a log gets: see `agreed-defaults.ts`.
  * Local copies of uploaded segments are always free to go.
  */
 
-import { isRetentionPaused, type PartitionImage } from '../../control-plane/metadata/index.ts'
+import { isRetentionPaused, noLeader, type PartitionImage } from '../../control-plane/metadata/index.ts'
 import { isInternalTopic, type ParsedConfig } from '../../foundation/config/index.ts'
 import { type Clock, trustedNow } from '../../foundation/platform/index.ts'
 import type { KeptLog, RetentionHold, RetentionKeeper, RetentionPause } from '../../storage/log/index.ts'
@@ -80,7 +80,9 @@ export class KeepReasons implements RetentionKeeper {
     const { image, partition } = this.#options.replicaOf(log) ?? {}
     // A follower that is online only compacts, because it takes its log start from its leader anyway.
     if (log.isOnline) return this.#facts.isNearlyFull || partition?.leadership?.hasFullFollower === true
-    return image === undefined || image.replicas.length === 1 || image.leader === this.#options.config.nodeId
+    if (image === undefined || image.replicas.length === 1) return true
+    // Replicas are equally large, so their disks tend to fill together. That leaves no leader to ask.
+    return image.leader === noLeader || image.leader === this.#options.config.nodeId
   }
 
   holdOf({ topicId, partition, config, isOnline }: KeptLog): Promise<RetentionHold | undefined> | undefined {

@@ -95,6 +95,25 @@ test.for([
   }),
 )
 
+test('without a controller, retention frees the full disks of a partition that has no leader', () =>
+  onStage({ voterIds: [4], settings: often }, async (s) => {
+    await s.create('t', [1, 2, 3], { 'retention.ms': '40000' })
+    await s.write('t', 'x'.repeat(900_000))
+    await s.wait(1000)
+    for (const id of [3, 2, 1]) {
+      const { disk, platform } = s.cluster.host(id)
+      const { totalBytes, freeBytes } = await platform.files.space('/data')
+      disk.capacityBytes = totalBytes - freeBytes + 1000
+      const cause = new FileError('write', '/data', 'ENOSPC')
+      s.parts(id).logs.failDirectory('/data', new StorageError('Disk full', '/data', { cause }))
+      await s.wait(2000)
+    }
+    const starts = () => [1, 2, 3].map((id) => s.log(id, 't').logStartOffset)
+    expect([s.state('t').leader, starts()]).toEqual([-1, [0, 0, 0]])
+    s.cluster.kill([4])
+    await s.until(() => starts().every((offset) => offset === 1))
+  }))
+
 test('one broker with a short retention in its file is no majority while the others are down', () =>
   onStage({ voterIds: [9], settings: often }, async (s) => {
     await s.create('t', [1])
