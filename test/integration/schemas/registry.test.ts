@@ -383,7 +383,7 @@ function pageAt(origin: string): RegistryClient {
 }
 
 test('a page whose own name leads to loopback is rejected', async () => {
-  const { port } = new URL(broker.schemaRegistryUrl)
+  const { port } = new URL(broker.schemaRegistryUrl!)
   expect(await pageAt(`http://other.example:${port}`).error(register, avroRecord('a'))).toMatch(
     new RegExp(`^40301 Host 'other.example'.* a port other than ${port}$`),
   )
