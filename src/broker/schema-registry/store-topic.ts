@@ -55,6 +55,9 @@ function creation({ coordination, config }: SchemaRegistryHost) {
  * A leader that was paused or cut off may not know that it has been replaced, and its log's end is then too low. So another
  * replica that could be elected must confirm the epoch. One is enough: with three replicas, a write under a new leader needs both
  * of the others. Throws `TransientError`.
+ *
+ * The last node of a cluster whose other nodes were stopped in order has nobody to ask. It serves what it has, because nothing can
+ * have changed unless those nodes have started again while this one is cut off.
  */
 export async function confirmLeader(
   client: Cluster,
@@ -77,8 +80,10 @@ export async function confirmLeader(
     return coordination.image.topics.byName(schemasTopic)?.partitions[0]?.leaderEpoch ?? Number.POSITIVE_INFINITY
   }
   const asked = [...successors.map(epochAt), ...(followers.length === 0 ? [epochInQuorum()] : [])]
+  const wasStopped = (id: BrokerId) => coordination.image.cluster.broker(id)?.inControlledShutdown === true
   const leaderEpoch = await Promise.any(asked).catch(({ errors: [error] }: AggregateError) => {
     client.forgetTopics() // the followers' addresses come with the topic's metadata
+    if (followers.length === 0 && successors.every(wasStopped)) return partition.leaderEpoch
     throw isPermissionFault(error) ? error : new TransientError(`No follower confirms the leader: ${messageOf(error)}`)
   })
   if (leaderEpoch > partition.leaderEpoch) throw new TransientError("This broker's metadata is behind")

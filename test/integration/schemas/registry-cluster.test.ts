@@ -101,6 +101,16 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
   expect(await registries[survivor]!.register('orders-value', avroRecord('a'))).toBe(id)
 })
 
+test('the last node lists its subjects after the other two were stopped in order', async () => {
+  await using cluster = await startCluster({ schemaRegistry: true, config: { 'min.insync.replicas': 2 } })
+  const last = registriesOf(cluster)[2]!
+  await retryingWhileBusy(last, 'POST /subjects/orders-value/versions', avroRecord('a'))
+  await cluster.waitForInSync(patience)
+  await cluster.nodes[0]!.stop()
+  await cluster.nodes[1]!.stop()
+  expect(await last.call('GET /subjects')).toEqual(['orders-value'])
+})
+
 test('a leader that was paused and replaced does not answer from its old state', { tags: 'long' }, async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   const registries = registriesOf(cluster)
