@@ -77,6 +77,8 @@ interface Follower {
   window?: { readonly endMs: number; readonly producedBytes: number }
   /** Windows in a row that speak for the next state. */
   failedWindows: number
+  /** Windows in a row in which producers had at most `costlyPart` of their rate, although the leader's disk had room. */
+  costlyWindows: number
   /** The part of their free rate that this follower leaves to producers. It is 1 unless the follower is `helped`. */
   part: number
   /** The last time as `too-slow`. */
@@ -117,6 +119,12 @@ const slowerPerWindow = 0.8
 const fasterPerWindow = 1.1
 /** A follower that stores less than this part of the producers' free rate would fall behind again once they are free. */
 const leastFollowerPart = 0.6
+/**
+ * On a throttled disk, good and bad windows often alternate, so a slow follower may never fail three in a row. Its help also
+ * ends when it has cost the producers half of their rate for longer than the recovery from a short stall takes.
+ */
+const costlyPart = 0.5
+const maxCostlyWindows = 7
 /** A follower that ends no window for this long has caught up, or is gone. */
 const expiryMs = 2500
 const maxResponseDelayMs = 2000
@@ -226,7 +234,7 @@ export class SlowFollowers {
   #followerOf(replica: BrokerId): Follower {
     if (!this.#followers.has(replica)) {
       const chase = new Chase('catch-up', this.#time.clock)
-      this.#followers.set(replica, { state: 'behind', chase, failedWindows: 0, part: 1 })
+      this.#followers.set(replica, { state: 'behind', chase, failedWindows: 0, costlyWindows: 0, part: 1 })
     }
     return this.#followers.get(replica)!
   }
@@ -241,7 +249,9 @@ export class SlowFollowers {
         break
       case 'helped': {
         const hasAllHelp = follower.part <= Math.max(leastProducerPart, leastFollowerPart / wantedGain)
-        if (keepsFailing(follower, hasAllHelp && (gain <= 1 || gain * follower.part < leastFollowerPart))) {
+        const hasFailed = hasAllHelp && (gain <= 1 || gain * follower.part < leastFollowerPart)
+        follower.costlyWindows = follower.part <= costlyPart && !isDiskLimit ? follower.costlyWindows + 1 : 0
+        if (keepsFailing(follower, hasFailed) || follower.costlyWindows >= maxCostlyWindows) {
           const durationMs = durationAfter(follower.rest, firstRestMs, nowMs)
           follower.rest = { durationMs, endMs: nowMs + durationMs }
           become(follower, 'too-slow')
@@ -354,7 +364,7 @@ export class SlowFollowers {
 }
 
 function become(follower: Follower, state: Follower['state'], part = 1): void {
-  Object.assign(follower, { state, part, failedWindows: 0 })
+  Object.assign(follower, { state, part, failedWindows: 0, costlyWindows: 0 })
 }
 
 function keepsFailing(follower: Follower, hasFailed: boolean): boolean {

@@ -117,3 +117,32 @@ test('a follower that only keeps pace with all help gets none for a minute', () 
   const slowdowns = helping(0.8).report(...Array(69).fill(1))
   expect(slowdowns.flatMap((percent, second) => (percent > 0 ? second : []))).toEqual([2, 3, 4, 68])
 })
+
+/** Slows the producers to 41 percent of their rate. Then the follower's gain swings around the wanted one. */
+function swinging(isDiskLimit: boolean) {
+  const { report, time, slow } = helping()
+  expect(report(1, 1, 1, 1, 1, 1).at(-1)).toBe(59)
+  return Array.from({ length: 12 }, (_, second) => {
+    time.advance(1000)
+    slow.noteCatchUp(2 as BrokerId, second % 2 === 0 ? 180 : 110, 100, isDiskLimit)
+    return Math.round(100 * slow.slowdown)
+  })
+}
+
+test('a follower whose gain swings from second to second does not keep producers below half of their rate', () => {
+  expect(swinging(false)).toEqual([55, 60, 56, 60, 56, 60, 0, 0, 0, 0, 0, 0])
+})
+
+test("such a follower keeps its help while the leader's own disk holds it back", () => {
+  expect(Math.min(...swinging(true))).toBe(55)
+})
+
+test('a follower that stalls for two seconds with all help keeps the help', () => {
+  const { report, time, slow } = helping()
+  report(1, 1, 1, 1, 1, 1)
+  for (const stored of [0, 0, 0, 250, 225, 205, 190]) {
+    time.advance(1000)
+    slow.noteCatchUp(2 as BrokerId, stored, 100, false)
+    expect(slow.slowdown).toBeGreaterThan(0.4)
+  }
+})
