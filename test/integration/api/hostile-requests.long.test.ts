@@ -14,7 +14,7 @@ import {
 import { type HeldUp, watchHeldUp } from '../../support/held-up.ts'
 import { startLoggedBroker } from '../../support/in-process/logged-broker.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'
-import { peakResidentBytes } from '../../support/processes/programs.ts'
+import { cpuWaitMs, peakResidentBytes } from '../../support/processes/programs.ts'
 import { scaled } from '../../support/scale.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -80,7 +80,7 @@ test('hostile requests do not harm a node of its own process, nor its next start
   const client = await connect(node.bootstrapServers)
   await client.request(apis.Metadata, 9, { topics: ['steady', 'prey-0', 'prey-1'].map((name) => ({ name })) })
   client.close()
-  await siege(node.bootstrapServers, 'process')
+  await siege(node.bootstrapServers, 'process', () => cpuWaitMs(node.program.pid))
   const peakBytes = await peakResidentBytes(node.program.pid)
   process.stdout.write(`highest resident memory ${(peakBytes / 1e6).toFixed(0)} MB\n`)
   expect(peakBytes).toBeLessThan(maxResidentBytes)
@@ -91,11 +91,17 @@ test('hostile requests do not harm a node of its own process, nor its next start
   expect(again.logLines().filter(({ level }) => level === 'error')).toEqual([])
 })
 
-/** Attacks until all frames are sent, with a well-behaved client beside it that sees no error. */
-async function siege(address: string, kind: keyof typeof senders): Promise<Tally> {
+/**
+ * Attacks until all frames are sent, with a well-behaved client beside it that sees no error.
+ *
+ * The attackers don't wait long for answers. So a node that gets only a part of a processor builds up a backlog, and
+ * `nodeWaitMs` tells how much of a delay is the machine's. A node in this process is covered by `watchHeldUp`.
+ */
+async function siege(address: string, kind: keyof typeof senders, nodeWaitMs = async () => 0): Promise<Tally> {
   const known = await acquaintance(address)
   const neighbour = startSteadyClient(address)
   const heldUp = watchHeldUp()
+  const waitedBeforeMs = await nodeWaitMs()
   const beganMs = performance.now()
   const tally: Tally = { batch: firstBatch, sent: 0, answered: 0, opened: new Map(), closed: new Map() }
   await Promise.race([
@@ -104,6 +110,7 @@ async function siege(address: string, kind: keyof typeof senders): Promise<Tally
   ])
   const seconds = (performance.now() - beganMs) / 1000
   const here = heldUp()
+  const waitedMs = (await nodeWaitMs()) - waitedBeforeMs
   const { worstMs, p99Ms, rounds, worstByApi, own } = await neighbour.stop()
   const shown = ({ worstMs: longestMs, byMachineMs }: HeldUp) =>
     `held up for at most ${longestMs.toFixed(0)} ms, by the machine ${byMachineMs.toFixed(0)} in all`
@@ -111,9 +118,10 @@ async function siege(address: string, kind: keyof typeof senders): Promise<Tally
     `seed ${seed}, ${kind}: ${tally.sent} frames in ${seconds.toFixed(1)} s (${Math.round(tally.sent / seconds)}/s), ` +
     `${tally.answered} answers, ${tally.closed.size} peers with connections closed, ` +
     `${rounds} rounds beside it: p99 ${p99Ms.toFixed(0)} ms, worst ${worstMs.toFixed(0)} ms ` +
-    `(${JSON.stringify(worstByApi)}; it was ${shown(own)}; the attackers ${shown(here)})`
+    `(${JSON.stringify(worstByApi)}; it was ${shown(own)}; the attackers ${shown(here)}; ` +
+    `the node's own process waited ${waitedMs.toFixed(0)} ms for a processor)`
   process.stdout.write(`${report}\n`)
-  expect(worstMs, report).toBeLessThan(maxStallMs + own.byMachineMs + here.byMachineMs)
+  expect(worstMs, report).toBeLessThan(maxStallMs + own.byMachineMs + here.byMachineMs + waitedMs)
   return tally
 }
 

@@ -147,6 +147,12 @@ export async function peakResidentBytes(pid: number): Promise<number> {
   return Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024
 }
 
+/** How long the main thread of a process has been ready to run, but had no processor. 0 if the kernel doesn't tell. */
+export async function cpuWaitMs(pid: number): Promise<number> {
+  const [, waitedNs] = (await readFile(`/proc/${pid}/schedstat`, 'latin1').catch(() => '0 0')).split(' ')
+  return Number(waitedNs) / 1e6
+}
+
 /** Processor time that a process used, user and system. Linux only. */
 export async function cpuSeconds(pid: number): Promise<number> {
   const stat = await readFile(`/proc/${pid}/stat`, 'latin1')
