@@ -82,11 +82,11 @@ describeWithPeer('chromium', 'the console in a browser', () => {
   test('topics, partitions and settings, by keyboard', async () => {
     await page.goto(url)
     await press(link('Topics'))
-    await shows(/orders In sync 7 d 3 1 60 \S+ [\d.]+ KiB/)
+    await shows(/orders In sync 1 d 3 1 60 \S+ [\d.]+ KiB/)
     await press(button('Size'))
     await shows(/Size orders .* __proto__/)
     await page.reload()
-    await shows(/Size orders In sync 7 d 3 1 60/)
+    await shows(/Size orders In sync 1 d 3 1 60/)
     await inspect('topics')
     await press(button('New topic'))
     await page.keyboard.type('returns')
