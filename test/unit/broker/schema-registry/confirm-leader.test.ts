@@ -21,8 +21,8 @@ test.each([
   ['the controller confirms its epoch', undefined, 5, false],
   ['the replica of the ELR confirms its epoch', 5, undefined, false],
   ['nobody answers, and that replica was stopped in order', undefined, undefined, true],
-])('a leader that is alone in the ISR serves if %s', async (_case, ...state) => {
-  await expect(confirm(...state)).resolves.toBeUndefined()
+])('a leader that is alone in the ISR serves if %s', async (_case, atBroker, inQuorum, isStopped) => {
+  await expect(confirm(atBroker, inQuorum, isStopped)).resolves.toBeUndefined()
 })
 
 test.each([
