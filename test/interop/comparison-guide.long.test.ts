@@ -44,10 +44,13 @@ describeWithPeer('zookeeper', 'the guide that compares Raft and ZooKeeper', () =
       ([, ...cells]) => cells,
     )
     const { text } = manualPages().find(({ name }) => name === 'docs/raft-and-zookeeper.md')!
+    // The guide has the same rows in the same order, but describes them at more length.
+    const written = [...text.matchAll(/\| (\d+) \| (\d+) \| (\d+(?: to \d+)?) \|$/gm)].map(([, ...cells]) => cells)
     expect(printed).toHaveLength(4)
-    for (const cells of printed) {
-      if (cells[0] === 'replicated writes') expect(Number(cells[1])).toBeGreaterThanOrEqual(40)
-      else expect(text).toContain(`| ${cells.join(' | ')} |`)
+    expect(written).toHaveLength(4)
+    for (const [row, [label, ...figures]] of printed.entries()) {
+      if (label === 'replicated writes') expect(Number(figures[0])).toBeGreaterThanOrEqual(40)
+      else expect(figures, label).toEqual(written[row])
     }
   })
 })
