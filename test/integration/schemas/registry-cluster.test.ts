@@ -1,7 +1,9 @@
 import { expect, test, vi } from 'vitest'
 import { electLeaders } from '../../../src/client/engine/index.ts'
+import { apis } from '../../../src/foundation/protocol/index.ts'
 import { SchemaState } from '../../../src/foundation/schemas/topic/index.ts'
 import { type Cluster, startCluster } from '../../../src/index.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { callConsole } from '../../support/http/console.ts'
 import { scaled } from '../../support/scale.ts'
@@ -101,11 +103,27 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
   expect(await registries[survivor]!.register('orders-value', avroRecord('a'))).toBe(id)
 })
 
+/** Followers learn a new high watermark with the leader's next response, up to `replica.fetch.wait.max.ms` later. */
+async function untilAllKnowTheEnd(cluster: Cluster): Promise<void> {
+  const clients = await Promise.all(cluster.brokers.map((address) => connect(address)))
+  const topics = [{ topic: '_schemas', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
+  const areEqual = async () => {
+    const fetched = await Promise.all(clients.map((client) => client.request(apis.Fetch, 12, { topics })))
+    const ends = fetched.map(({ responses }) => responses[0]!.partitions[0]!.highWatermark)
+    return ends.every((end) => end > 0 && end === ends[0])
+  }
+  await until(areEqual, 'all replicas have the same high watermark').finally(() => {
+    for (const client of clients) client.close()
+  })
+}
+
 test('the last node lists its subjects after the other two were stopped in order', async () => {
   await using cluster = await startCluster({ schemaRegistry: true, config: { 'min.insync.replicas': 2 } })
   const last = registriesOf(cluster)[2]!
   await retryingWhileBusy(last, 'POST /subjects/orders-value/versions', avroRecord('a'))
   await cluster.waitForInSync(patience)
+  // A new leader that is alone cannot commit, so it must already know that the schema is committed.
+  await untilAllKnowTheEnd(cluster)
   await cluster.nodes[0]!.stop()
   await cluster.nodes[1]!.stop()
   expect(await last.call('GET /subjects')).toEqual(['orders-value'])
