@@ -107,8 +107,9 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
 async function untilAllKnowTheEnd(cluster: Cluster): Promise<void> {
   const clients = await Promise.all(cluster.brokers.map((address) => connect(address)))
   const topics = [{ topic: '_schemas', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
+  const request = { maxWaitMs: 0, minBytes: 0, topics }
   const areEqual = async () => {
-    const fetched = await Promise.all(clients.map((client) => client.request(apis.Fetch, 12, { topics })))
+    const fetched = await Promise.all(clients.map((client) => client.request(apis.Fetch, 12, request)))
     const ends = fetched.map(({ responses }) => responses[0]!.partitions[0]!.highWatermark)
     return ends.every((end) => end > 0 && end === ends[0])
   }
