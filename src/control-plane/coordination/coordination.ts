@@ -60,6 +60,8 @@ export interface Coordination {
    * controller shows that in time. Callers share an entry of the metadata log.
    */
   catchUp(): Promise<boolean>
+  /** Resolves with true when ZooKeeper has responded, and with false if it will not. Never rejects. False in Raft mode. */
+  pingZooKeeper(): Promise<boolean>
   /** Requests ISR changes for partitions that this broker leads. Safe to retry after a `CoordinationError`. */
   alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult>
   /** Reports the log directories of this broker's replicas. Safe to retry after a `CoordinationError`. */

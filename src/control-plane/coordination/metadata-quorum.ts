@@ -29,6 +29,8 @@ export interface MetadataQuorum {
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
   ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
+  /** See `Coordination.pingZooKeeper`. */
+  pingZooKeeper?(): Promise<boolean>
   /** Transfers leadership to the most up-to-date voter. No effect without one, on a follower, or after a fault. */
   transferLeadership(): Promise<void>
   /** From now on a write that finds the disk full waits for room, where this node is the only voter. */

@@ -291,6 +291,10 @@ class QuorumCoordination implements Coordination {
     }
   }
 
+  async pingZooKeeper(): Promise<boolean> {
+    return (await this.#quorum.pingZooKeeper?.()) ?? false
+  }
+
   async alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult> {
     if (this.#lifecycle?.brokerEpoch === undefined) return { ok: false, reason: 'stale-broker-epoch' }
     const deadlineMs = this.#options.platform.clock.monotonic() + alterPartitionTimeoutMs

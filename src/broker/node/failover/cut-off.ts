@@ -10,6 +10,9 @@
  * lost, and leaders should then go on serving. So followers must have stopped fetching too. If a majority is still with this
  * broker, the silent follower may be a dead controller, and the broker first gives a successor the time to take over.
  *
+ * In ZooKeeper mode a successor needs a whole ZooKeeper session, often 18 s. A broker that is cut off must not accept
+ * writes for that long, so it waits for the successor only while ZooKeeper responds to its pings.
+ *
  *     open --no heartbeat is confirmed and followers stop, or the broker steps back--> closed --10 s--> read-only
  *     closed, read-only --it is confirmed and unfenced, or all followers fetch--> open
  *
@@ -30,7 +33,7 @@ interface CutOffOptions {
   readonly brokerId: BrokerId
   readonly clock: Clock
   readonly timers: Timers
-  readonly coordination: Pick<Coordination, 'brokerState' | 'image'>
+  readonly coordination: Pick<Coordination, 'brokerState' | 'image' | 'pingZooKeeper'>
   readonly followers: Pick<FollowerWatch, 'inSyncCount' | 'silentFor'>
   /** `broker.heartbeat.interval.ms`. */
   readonly heartbeatIntervalMs: number
@@ -63,6 +66,9 @@ export class CutOff {
   #access: ClientAccess = 'open'
   #confirmedAtMs: number | undefined
   #unconfirmedMs = 0
+  /** The value of `#unconfirmedMs` at ZooKeeper's last response. */
+  #pingedAfterMs = 0
+  #isPinging = false
   #cutOffMs = 0
   #timer: Timer | undefined
   #isStopped = false
@@ -100,6 +106,7 @@ export class CutOff {
     else if (!waitsForThreads) this.#unconfirmedMs += tickMs
     this.#confirmedAtMs = confirmedAtMs
     if (confirmedAtMs === undefined) return
+    if (this.#options.zookeeperSessionMs !== undefined && this.#unconfirmedMs > this.#limitMs / 2) void this.#ping()
     const isCutOff = steppedBackFor !== undefined || (this.isCutOff ? !this.#isBack() : this.#isLeftOut())
     this.#cutOffMs = isCutOff ? this.#cutOffMs + tickMs : 0
     const phase = this.#cutOffMs <= closedMs ? 'closed' : 'read-only'
@@ -115,6 +122,14 @@ export class CutOff {
     const isLoad = this.#confirmedAtMs !== undefined && this.#unconfirmedMs <= sessionTimeoutMs
     if (isLoad) this.#waits.add(this.#unconfirmedMs, clock.monotonic() + waitMemoryMs)
     this.#unconfirmedMs = tickMs
+    this.#pingedAfterMs = 0
+  }
+
+  async #ping(): Promise<void> {
+    if (this.#isPinging) return
+    this.#isPinging = true
+    if (await this.#options.coordination.pingZooKeeper()) this.#pingedAfterMs = this.#unconfirmedMs
+    this.#isPinging = false
   }
 
   get #minLimitMs(): number {
@@ -135,22 +150,20 @@ export class CutOff {
 
   #isLeftOut(): boolean {
     if (this.#unconfirmedMs < this.#limitMs) return false
-    const { followers, zookeeperSessionMs } = this.#options
     const silentCount = this.#silentCount
-    // If most are still with this broker, the silent one may be a dead controller. Its successor needs time.
-    // With ZooKeeper, the only follower may be that controller too, because two brokers are enough to elect the next one.
-    const isInMajority = 2 * silentCount < followers.inSyncCount + 1
-    const mayAwaitController = isInMajority || (zookeeperSessionMs !== undefined && silentCount === 1)
-    return silentCount > 0 && (!mayAwaitController || this.#unconfirmedMs >= this.#limitMs + this.#successionMs)
+    return silentCount > 0 && this.#unconfirmedMs >= this.#limitMs + this.#successionMs(silentCount)
   }
 
-  /**
-   * The time until a dead controller has a successor. ZooKeeper ends the controller's session at its next tick after the
-   * timeout. No client knows that tick, but ZooKeeper makes a session last at least two of them.
-   */
-  get #successionMs(): number {
-    const { sessionTimeoutMs, zookeeperSessionMs } = this.#options
-    if (zookeeperSessionMs === undefined) return sessionTimeoutMs
+  /** The time that a successor gets, if a dead controller can explain the silence. Otherwise 0. */
+  #successionMs(silentCount: number): number {
+    const { followers, sessionTimeoutMs, zookeeperSessionMs } = this.#options
+    const isInMajority = 2 * silentCount < followers.inSyncCount + 1
+    const reachesZooKeeper = this.#unconfirmedMs - this.#pingedAfterMs < this.#limitMs
+    if (zookeeperSessionMs === undefined || !reachesZooKeeper) return isInMajority ? sessionTimeoutMs : 0
+    // ZooKeeper needs no majority of brokers to elect the next controller, so the only follower may be the dead one.
+    if (!isInMajority && silentCount > 1) return 0
+    // ZooKeeper ends the controller's session at its next tick after the timeout. No client knows that tick, but ZooKeeper makes
+    // a session last at least two of them.
     return Math.max(sessionTimeoutMs, 1.5 * Math.max(zookeeperSessionMs, 2 * usualZooKeeperTickMs))
   }
 

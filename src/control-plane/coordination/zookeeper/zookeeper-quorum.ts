@@ -117,6 +117,15 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     return messages.metadataUpdate.encode(await this.#local.feed.next(request.afterIndex))
   }
 
+  /** A server would answer a read by itself, even if it is cut off together with this broker. A sync needs the ensemble's leader. */
+  async pingZooKeeper(): Promise<boolean> {
+    if (this.#session === undefined) return false
+    return await this.#session.sync('/').then(
+      () => true,
+      () => false,
+    )
+  }
+
   /** The last broker stays the controller, so that requests in flight are answered. */
   async transferLeadership(): Promise<void> {
     const others = [...this.image.cluster.brokers()].filter(({ brokerId }) => brokerId !== this.#options.brokerId)

@@ -178,6 +178,7 @@ class FakeCoordination implements Coordination {
   onCurrent() {}
 
   catchUp = async () => true
+  pingZooKeeper = async () => false
 
   alterPartitions(): Promise<never> {
     throw new Error('No API changes ISRs')

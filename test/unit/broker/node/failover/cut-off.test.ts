@@ -17,6 +17,7 @@ describe('CutOff', () => {
       inSyncCount: 2,
       image: imageWith(),
       silentFor: () => world.silent,
+      pingZooKeeper: async () => true,
       get brokerState(): BrokerState {
         if (world.isConfirmed) confirmedAtMs = time.monotonic()
         const { steppedBackFor, waitsForThreads } = world
@@ -44,7 +45,14 @@ describe('CutOff', () => {
       time.advance(ms)
       return changes.splice(0)
     }
-    return { changesIn }
+    /** Lets ZooKeeper respond between the ticks. */
+    const changesWithPingsIn = async (ms: number, change: Record<string, unknown> = {}) => {
+      const seen: string[] = []
+      for (let passedMs = 0; passedMs < ms; passedMs += 250)
+        seen.push(...(await Promise.resolve(changesIn(250, change))))
+      return seen
+    }
+    return { changesIn, changesWithPingsIn }
   }
 
   test('closes after 1.5 s without controller and followers, serves reads 10 s later, and opens when unfenced', () => {
@@ -72,11 +80,11 @@ describe('CutOff', () => {
 
   test.for([1, 2])(
     "outwaits a dead controller's session in ZooKeeper and one more tick, with %i followers",
-    (inSyncCount) => {
-      const { changesIn } = setUp(18_000)
-      expect(changesIn(27_000, { isConfirmed: false, silent: [2], inSyncCount })).toEqual([])
-      expect(changesIn(1500)).toEqual(['closed'])
-      expect(setUp(18_000).changesIn(1500, { isConfirmed: false, silent: [2, 3] })).toEqual(['closed'])
+    async (inSyncCount) => {
+      const { changesWithPingsIn } = setUp(18_000)
+      expect(await changesWithPingsIn(27_000, { isConfirmed: false, silent: [2], inSyncCount })).toEqual([])
+      expect(await changesWithPingsIn(1500)).toEqual(['closed'])
+      expect(await setUp(18_000).changesWithPingsIn(1500, { isConfirmed: false, silent: [2, 3] })).toEqual(['closed'])
     },
   )
 
