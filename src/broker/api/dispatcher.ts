@@ -40,6 +40,7 @@ import { dataApiKeys, type Forward, type Forwarding } from './forwarding.ts'
 import { apiVersionsFallback } from './handlers/api-versions.ts'
 import { replicaOf } from './handlers/fetch.ts'
 import { logRefusal } from './limits/log-refusal.ts'
+import { checkLongNames } from './limits/long-names.ts'
 import { withMetadataBudget } from './limits/metadata-budget.ts'
 import {
   type HeapShare,
@@ -220,6 +221,7 @@ export class Dispatcher implements RequestHandler {
         session.frames.verify(frame, frame.length - reader.remaining)
       if (session.frames.isInUse) header = { ...header, isChecked: true }
       request = decodeMessage(served.api.request, header.apiVersion, reader)
+      checkLongNames(request, reader)
     } catch (error) {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
       throw error

@@ -7,6 +7,7 @@
 import type { ServedApi } from '../../../src/broker/api/api.ts'
 import { auditRules } from '../../../src/broker/api/audit/rules.ts'
 import { nodeApis } from '../../../src/broker/api/index.ts'
+import { longNameLength, maxLongNames } from '../../../src/broker/api/limits/long-names.ts'
 import { minResponseLimitBytes } from '../../../src/broker/api/limits/request-limits.ts'
 import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { maxElements } from '../../../src/foundation/protocol/encoding/reader.ts'
@@ -28,12 +29,15 @@ const largestIdPattern = '(.?){999}'.repeat(5)
 const limitText = /more than \d+ (elements|bytes)|more elements than its size allows|larger than \d+ characters/
 
 interface Filling {
-  /** Turns the usual value of an element, or of one of its fields, into that of the element with this index. */
-  vary(usual: unknown, field: Field, index: number): unknown
+  /** Turns the usual value of an element, or of one of its fields, into that of the element with this index. `length` is for strings. */
+  vary(usual: unknown, field: Field, index: number, length: number): unknown
   /** True if all elements are equal. */
   readonly isRepeated?: true
   /** Limits the number of elements by the size of their strings. */
   readonly textBytes?: number
+  /** The length of an element's strings together. By default each of them is as long as possible. */
+  readonly elementLength?: number
+  readonly maxCount?: number
   /** The list has this many elements, and its parent list is filled with distinct ones. */
   readonly innerCount?: number
   /** True if the element has a field that makes this filling differ from the others. */
@@ -50,6 +54,11 @@ function distinct(usual: unknown, { kind }: Field, index: number): unknown {
   return kind === 'int32' || kind === 'int64' ? index : usual
 }
 
+/** A comparison of two of these strings reads all of both. */
+function alikeUpToTheEnd(usual: unknown, field: Field, index: number, length: number): unknown {
+  return isString(field) ? `${index}`.padStart(length, 'x') : usual
+}
+
 const fillings: Readonly<Record<string, Filling>> = {
   'one that exists, repeated': { vary: (usual) => usual, isRepeated: true },
   'one that is unknown, repeated': { vary: (usual, field) => distinct(usual, field, 999_999), isRepeated: true },
@@ -63,16 +72,21 @@ const fillings: Readonly<Record<string, Filling>> = {
     isRepeated: true,
     suits: isNullableList,
   },
-  'the longest strings': {
-    vary: (usual, field, index) => (isString(field) ? `${index}ā`.padEnd(maxStringBytes - 1, 'x') : usual),
+  'long strings': {
+    vary: (usual, field, index, length) => (isString(field) ? `${index}ā`.padEnd(length - 1, 'x') : usual),
     textBytes: acceptedTextBytes,
+    elementLength: longNameLength,
     suits: isString,
   },
-  'the longest strings in ASCII': {
-    vary: (usual, field, index) => (isString(field) ? `${index}`.padEnd(maxStringBytes, 'x') : usual),
+  'long strings in ASCII': {
+    vary: alikeUpToTheEnd,
     textBytes: 2 * acceptedTextBytes,
+    elementLength: longNameLength,
     suits: isString,
   },
+  'the longest strings, as many as are allowed': { vary: alikeUpToTheEnd, maxCount: maxLongNames, suits: isString },
+  // Only values are served in this number.
+  'the longest strings in ASCII': { vary: alikeUpToTheEnd, textBytes: 2 * acceptedTextBytes, suits: isString },
   // One character outside Latin-1 doubles the heap of a string.
   'the longest strings in the largest request': {
     vary: (usual, field) => (isString(field) ? 'ā'.padEnd(maxStringBytes - 1, 'x') : usual),
@@ -294,10 +308,12 @@ function frameOf(
   const key = parts.find(([, part]) => distinct(0, part, 1) !== 0)?.[1]
   const varies = (part: Field) => filling.suits?.(part) ?? (part === key || part.kind === 'uuid')
   const varied = parts.filter(([, part]) => varies(part))
+  const length =
+    filling.elementLength === undefined ? maxStringBytes : Math.floor(filling.elementLength / varied.length)
   const elementAt = (index: number) => {
-    if (field.element !== undefined) return filling.vary(usual, field.element, index)
+    if (field.element !== undefined) return filling.vary(usual, field.element, index, length)
     const element = { ...(usual as Known) }
-    for (const [name, part] of varied) element[name!] = filling.vary(element[name!], part, index)
+    for (const [name, part] of varied) element[name!] = filling.vary(element[name!], part, index, length)
     return element
   }
   const first = elementAt(0)
@@ -313,7 +329,7 @@ function frameOf(
     )
   }
   const byElements = (maxElements - elementCountOf(request)) / (1 + elementCountOf(first))
-  const byText = (filling.textBytes ?? Number.POSITIVE_INFINITY) / (maxStringBytes * varied.length)
+  const byText = (filling.textBytes ?? Number.POSITIVE_INFINITY) / (length * varied.length)
   const encode = (count: number) => {
     holder[path.at(-1)!] = range(count).map((index) => (filling.isRepeated ? first : elementAt(index)))
     return encodeRequest(api.request, version, { correlationId: 1, clientId: 'costly' }, request as never)
@@ -324,7 +340,8 @@ function frameOf(
   const isObject = field.element === undefined || !field.element.kind.startsWith('int')
   const excess = (isObject ? 1 + elementCountOf(first, true) : 0) - elementBytes / 8
   const byObjects = excess > 0 ? 65_000 / excess : Number.POSITIVE_INFINITY
-  return encode(Math.floor(Math.min(byElements, byText, byObjects, maxRequestBytes / elementBytes)))
+  const byBytes = maxRequestBytes / elementBytes
+  return encode(Math.floor(Math.min(byElements, byText, byObjects, byBytes, filling.maxCount ?? byBytes)))
 }
 
 /** The elements of all lists in a value. With `onlyObjects`, numbers are left out. */

@@ -73,6 +73,11 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     inputs: ['AlterConfigs resources: the longest strings in the largest request'],
     failure: outOfHeap,
   },
+  'long-names': {
+    edits: [{ file: 'src/broker/api/limits/long-names.ts', text: 'maxLongNames = 128', without: 'maxLongNames = 1e9' }],
+    inputs: ['IncrementalAlterConfigs resources: the longest strings in ASCII'],
+    failure: /A turn took/,
+  },
   'values-of-a-body': {
     edits: [
       { file: 'src/foundation/base/json-limits.ts', text: 'maxJsonValues = 100_000', without: 'maxJsonValues = 1e9' },
