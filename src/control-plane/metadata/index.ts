@@ -68,6 +68,7 @@ export {
   takesReplicaReports,
 } from './image.ts'
 export { partitionBytes, topicBytes } from './image-size.ts'
+export { jsonKeyOf } from './json-key.ts'
 export {
   endsTiering,
   laggingLeaderRecords,

@@ -1,3 +1,5 @@
+import { jsonKeyOf } from './json-key.ts'
+
 /** The clients that a quota applies to. A null name stands for the default of its type. */
 export type QuotaEntity = readonly { readonly entityType: string; readonly entityName: string | null }[]
 
@@ -13,8 +15,10 @@ export const quotaKeys = {
 
 /** Equal for equal entities, in whatever order their parts are. */
 export function quotaEntityKey(entity: QuotaEntity): string {
-  return entity
-    .map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
-    .sort()
-    .join()
+  return jsonKeyOf(sortedPartsOf(entity))
+}
+
+export function sortedPartsOf(entity: QuotaEntity): (readonly [type: string, name: string | null])[] {
+  const sorted = entity.toSorted((a, b) => (a.entityType < b.entityType ? -1 : 1))
+  return sorted.map(({ entityType, entityName }) => [entityType, entityName])
 }

@@ -7,7 +7,8 @@ import {
   unreachable,
 } from '../../foundation/base/index.ts'
 import { type AccessControlEntry, AclTable, type AclTableEdit } from './acl-table.ts'
-import { type QuotaEntity, quotaKeys } from './quotas.ts'
+import { jsonKeyOf } from './json-key.ts'
+import { type QuotaEntity, quotaKeys, sortedPartsOf } from './quotas.ts'
 
 /**
  * Users, ACLs and quotas. Enumerations have the numbers of Kafka's protocol. These records need `metadata.version` 3.
@@ -195,6 +196,5 @@ function credentialKey({ mechanism, name }: Pick<ScramCredential, 'mechanism' | 
 }
 
 function quotaKey(entity: QuotaEntity, key: string): string {
-  const sorted = entity.toSorted((a, b) => (a.entityType < b.entityType ? -1 : 1))
-  return JSON.stringify([key, ...sorted.map(({ entityType, entityName }) => [entityType, entityName])])
+  return jsonKeyOf([key, ...sortedPartsOf(entity)])
 }

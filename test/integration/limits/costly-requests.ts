@@ -85,7 +85,14 @@ const fillings: Readonly<Record<string, Filling>> = {
     suits: isString,
   },
   'the longest strings, as many as are allowed': { vary: alikeUpToTheEnd, maxCount: maxLongNames, suits: isString },
-  // Only values are served in this number.
+  // JSON writes this character as six, so a key that is made of JSON is far longer than the name.
+  'strings that grow in JSON': {
+    vary: (usual, field, index, length) => (isString(field) ? `${index}`.padStart(length, '\u0001') : usual),
+    textBytes: acceptedTextBytes / 2,
+    elementLength: 5000,
+    suits: isString,
+  },
+  // The node refuses so many very long names. It serves the request if the strings are values.
   'the longest strings in ASCII': { vary: alikeUpToTheEnd, textBytes: 2 * acceptedTextBytes, suits: isString },
   // One character outside Latin-1 doubles the heap of a string.
   'the longest strings in the largest request': {

@@ -78,6 +78,17 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     inputs: ['IncrementalAlterConfigs resources: the longest strings in ASCII'],
     failure: /A turn took/,
   },
+  'long-keys': {
+    edits: [
+      {
+        file: 'src/control-plane/metadata/json-key.ts',
+        text: 'maxHashedLength = 16_383',
+        without: 'maxHashedLength = 1e9',
+      },
+    ],
+    inputs: ['IncrementalAlterConfigs resources: strings that grow in JSON'],
+    failure: /A turn took/,
+  },
   'values-of-a-body': {
     edits: [
       { file: 'src/foundation/base/json-limits.ts', text: 'maxJsonValues = 100_000', without: 'maxJsonValues = 1e9' },

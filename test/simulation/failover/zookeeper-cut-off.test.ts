@@ -1,5 +1,5 @@
 // A broker hears nothing from the controller and from one follower. Either the controller has died, and it was that follower, or
-// the broker itself is cut off. Only ZooKeeper can tell it which.
+// the broker itself is cut off. A broker that still reaches ZooKeeper keeps its session, so it cannot have been replaced.
 import { describe, expect, test } from 'vitest'
 import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 import { ensembleHost } from '../cluster/zookeeper.ts'
@@ -39,6 +39,14 @@ describe('in ZooKeeper mode, a leader', () => {
     const { controller, leader, third, isCutOffAfter, cut } = await startBrokers(count)
     cut([leader], [controller, third])
     expect(await isCutOffAfter(2000)).toBe(true)
+  })
+
+  test('is not replaced while it keeps its clients, if it reaches ZooKeeper but no broker', async () => {
+    const { cluster, controller, leader, third, isCutOffAfter } = await startBrokers(2)
+    cluster.simulation.network.partition([hostOf(leader)], [controller, third].map(hostOf))
+    expect(await isCutOffAfter(1.5 * sessionMs)).toBe(false)
+    const { image } = cluster.partsOf(controller)!.coordination
+    expect(image.topics.byName('orders')!.partitions[0]!.leader).toBe(leader)
   })
 
   test('turns its clients away within 5 s when it is cut off together with a follower', async () => {

@@ -7,7 +7,7 @@
  */
 import { MalformedRequestError, type Reader } from '../../../foundation/protocol/index.ts'
 
-/** For all names of one element together, because a key may join them, as that of an ACL does. */
+/** The names of one element count together, because a key may join them. This is below V8's bound to leave room for a prefix. */
 export const longNameLength = 16_000
 export const maxLongNames = 128
 
@@ -31,7 +31,8 @@ function longNameCountOf(part: unknown): number {
     return count
   }
   let length = 0
-  for (const [field, value] of Object.entries(part)) {
+  for (const field in part) {
+    const value = (part as Record<string, unknown>)[field]
     if (typeof value !== 'string') count += longNameCountOf(value)
     else if (!valueFields.has(field)) length += value.length
   }

@@ -67,7 +67,7 @@ export class CutOff {
   #confirmedAtMs: number | undefined
   #unconfirmedMs = 0
   /** The value of `#unconfirmedMs` at ZooKeeper's last response. */
-  #pingedAfterMs = 0
+  #zookeeperRespondedAfterMs = 0
   #isPinging = false
   #cutOffMs = 0
   #timer: Timer | undefined
@@ -122,13 +122,13 @@ export class CutOff {
     const isLoad = this.#confirmedAtMs !== undefined && this.#unconfirmedMs <= sessionTimeoutMs
     if (isLoad) this.#waits.add(this.#unconfirmedMs, clock.monotonic() + waitMemoryMs)
     this.#unconfirmedMs = tickMs
-    this.#pingedAfterMs = 0
+    this.#zookeeperRespondedAfterMs = 0
   }
 
   async #ping(): Promise<void> {
     if (this.#isPinging) return
     this.#isPinging = true
-    if (await this.#options.coordination.pingZooKeeper()) this.#pingedAfterMs = this.#unconfirmedMs
+    if (await this.#options.coordination.pingZooKeeper()) this.#zookeeperRespondedAfterMs = this.#unconfirmedMs
     this.#isPinging = false
   }
 
@@ -158,7 +158,7 @@ export class CutOff {
   #successionMs(silentCount: number): number {
     const { followers, sessionTimeoutMs, zookeeperSessionMs } = this.#options
     const isInMajority = 2 * silentCount < followers.inSyncCount + 1
-    const reachesZooKeeper = this.#unconfirmedMs - this.#pingedAfterMs < this.#limitMs
+    const reachesZooKeeper = this.#unconfirmedMs - this.#zookeeperRespondedAfterMs < this.#limitMs
     if (zookeeperSessionMs === undefined || !reachesZooKeeper) return isInMajority ? sessionTimeoutMs : 0
     // ZooKeeper needs no majority of brokers to elect the next controller, so the only follower may be the dead one.
     if (!isInMajority && silentCount > 1) return 0

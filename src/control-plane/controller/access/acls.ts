@@ -7,7 +7,7 @@ import {
   matchesAclFilter,
   stringSizeFault,
 } from '../../../foundation/protocol/index.ts'
-import type { AccessControlEntry, MetadataImage, MetadataRecord } from '../../metadata/index.ts'
+import { type AccessControlEntry, jsonKeyOf, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerRequest } from '../decision.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 
@@ -111,5 +111,5 @@ function bindingOf(acl: AclBinding): AclBinding {
 }
 
 function keyOf(acl: AclBinding): string {
-  return JSON.stringify(bindingOf(acl))
+  return jsonKeyOf(bindingOf(acl))
 }

@@ -10,6 +10,7 @@ import { stringSizeFault } from '../../../foundation/protocol/index.ts'
 import {
   endsTiering,
   groupSettingsFault,
+  jsonKeyOf,
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
@@ -45,13 +46,12 @@ export function alterConfigs(
     const refusal = invalid(`The request has more than ${maxRecordsPerRequest} resources and configs`)
     return { records: [], response: requests.map(() => refusal) }
   }
-  const counts = new Map<string, number>()
-  for (const request of requests) counts.set(resourceOf(request), (counts.get(resourceOf(request)) ?? 0) + 1)
+  const byResource = Map.groupBy(requests, keyOf)
   const records: MetadataRecord[] = []
   const targets = new ScheduleTargets(image)
   const tiering = new TieredTopics(image, context.configRules.tiering)
   const response = requests.map((request): AlterConfigResult => {
-    if ((counts.get(resourceOf(request)) ?? 0) > 1) return invalid(`${resourceOf(request)} is in the request twice`)
+    if (byResource.get(keyOf(request))!.length > 1) return invalid(`${resourceOf(request)} is in the request twice`)
     if (request.resourceType === 'broker' && request.resourceName === tieredStoreResource.resourceName) {
       records.push(...changedStoreNotes(image, request))
       return { ok: true }
@@ -137,6 +137,10 @@ function eligibilityRefusal(image: MetadataImage, request: AlterConfigRequest): 
 /** Upper bound on the records that the request produces. */
 function recordCount(image: MetadataImage, { resourceType, resourceName, changes, replaces }: AlterConfigRequest) {
   return 1 + changes.size + (replaces ? image.configs.of(resourceType, resourceName).size : 0)
+}
+
+function keyOf({ resourceType, resourceName }: AlterConfigRequest): string {
+  return jsonKeyOf([resourceType, resourceName])
 }
 
 function resourceOf({ resourceType, resourceName }: AlterConfigRequest): string {

@@ -117,7 +117,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     return messages.metadataUpdate.encode(await this.#local.feed.next(request.afterIndex))
   }
 
-  /** A server would answer a read by itself, even if it is cut off together with this broker. A sync needs the ensemble's leader. */
+  /** Uses `sync`, which needs the ensemble's leader. A server that is cut off together with this broker would still answer a read. */
   async pingZooKeeper(): Promise<boolean> {
     if (this.#session === undefined) return false
     return await this.#session.sync('/').then(

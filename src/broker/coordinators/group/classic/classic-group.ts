@@ -1,4 +1,4 @@
-import { assert, dataBytes, emptyMapBytes, stringBytes } from '../../../../foundation/base/index.ts'
+import { assert, dataBytes, emptyMapBytes, maxTopicLength, stringBytes } from '../../../../foundation/base/index.ts'
 import {
   ConsumerProtocolSubscription,
   decodeMessage,
@@ -471,7 +471,8 @@ export class ClassicGroup implements Group {
     for (const member of this.members.values()) {
       const subscribed = topicsOf(member.metadataFor(this.#protocolName))
       if (subscribed === undefined) return undefined
-      for (const topic of subscribed) topics.add(topic)
+      // No topic has a longer name, and a Set of very long strings takes quadratic time.
+      for (const topic of subscribed) if (topic.length <= maxTopicLength) topics.add(topic)
     }
     return topics
   }

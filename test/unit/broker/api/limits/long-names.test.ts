@@ -19,7 +19,7 @@ test('the names in all inner lists count together', () => {
   expect(check({ resources: many(13, { configs: many(10, { name: text(20_000) }) }) })).toThrow(refusal)
 })
 
-test('values of settings, metadata of offsets and records are no names', () => {
+test('values of settings, metadata of offsets and records do not count as names', () => {
   const long = text(32_767)
   const element = { name: 'orders', value: long, committedMetadata: long, records: Buffer.from(long) }
   expect(check({ topics: many(1000, element) })).not.toThrow()

@@ -357,6 +357,14 @@ describe('OffsetDelete', () => {
     expect(good(bench.fetchOffsets()).topics.map(({ topic }) => topic)).toEqual(['read'])
   })
 
+  test('ignores subscribed names that are too long for a topic', () => {
+    const bench = new Bench()
+    const names = ['t'.repeat(249), 't'.repeat(250)]
+    bench.stable(1, reading(...names))
+    const reasons = names.map((name) => good(bench.deleteOffsets(name, 0)).topics[0]!.partitions[0]!.reason)
+    expect(reasons).toEqual(['group-subscribed-to-topic', null])
+  })
+
   test('of a group with members of another kind is refused', () => {
     const bench = new Bench()
     bench.stable(1, { protocolType: 'connect' })
