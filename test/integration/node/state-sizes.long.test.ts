@@ -15,6 +15,7 @@ interface Kind {
   /** The beginning of its row in the sizing table, if it has one. */
   readonly sizingRow?: string
   readonly count: number
+  readonly graceMs?: number
   /** Runs before each measurement. */
   readonly settle?: (broker: MeasuredBroker) => Promise<void>
   /** Adds the units with these ids. */
@@ -54,6 +55,12 @@ const kinds: readonly Kind[] = [
     row: 'Classic group with one member',
     sizingRow: 'Groups with one member',
     count: 3000,
+    add: each(make.joinClassic),
+  },
+  {
+    row: 'Classic group under `group.disconnected.member.grace.ms`',
+    count: 3000,
+    graceMs: 2000,
     add: each(make.joinClassic),
   },
   { row: 'Consumer group with one member', count: 3000, add: each(make.joinConsumer) },
@@ -98,9 +105,11 @@ function documentedIn(page: string, row: string): number {
 test.for(kinds)(
   '$row: the estimate and the manual are near the real size',
   { timeout: 1_800_000 },
-  async ({ row, sizingRow, count, settle, add }, { annotate }) => {
+  async ({ row, sizingRow, count, graceMs = -1, settle, add }, { annotate }) => {
     await using folder = await temporaryFolder()
-    await using broker = await MeasuredBroker.start(folder.path, 512, fewPartitions)
+    // A single node on loopback has a grace period by default, and a node in production has none.
+    const settings = { ...fewPartitions, 'group.disconnected.member.grace.ms': graceMs }
+    await using broker = await MeasuredBroker.start(folder.path, 512, settings)
     const estimate = async () => (await broker.scrape()).sum('rookery_state_bytes')
     const measure = async () => {
       await settle?.(broker)

@@ -22,6 +22,7 @@
  *
  * Nothing here is stored. After a load, a member's connection is known from its next heartbeat on.
  */
+import { stringBytes } from '../../../foundation/base/index.ts'
 import type { Now } from '../runtime/index.ts'
 import { Effects, shown } from './effects.ts'
 
@@ -65,16 +66,24 @@ interface WatchedGroup {
 const forgetIntervalMs = 60_000
 /** The heartbeat interval during a hand-over. It is no shorter because librdkafka also takes it as a timeout. */
 const handOverIntervalMs = 1000
+/** The heap for a watched member, with its timer and its group's Map, but without its ids. */
+const watchBytes = 1100
 
 export class DisconnectedMembers {
   readonly #graceMs: number
   readonly #memberships: Memberships
   readonly #groups = new Map<string, WatchedGroup>()
   readonly #byConnection = new Map<number, Set<WatchedMember>>()
+  #sizeBytes = 0
 
   constructor(graceMs: number, memberships: Memberships) {
     this.#graceMs = graceMs
     this.#memberships = memberships
+  }
+
+  /** An estimate, for the memory budget. */
+  get sizeBytes(): number {
+    return this.#sizeBytes
   }
 
   /** Shortens a heartbeat interval from the join of a successor until the drop, because only a heartbeat brings partitions. */
@@ -138,6 +147,7 @@ export class DisconnectedMembers {
     const group = this.#groups.get(groupId) ?? { members: new Map(), handOverEndMs: Number.NEGATIVE_INFINITY }
     this.#groups.set(groupId, group)
     group.members.set(memberId, member)
+    this.#sizeBytes += bytesOf(member)
     this.#byConnection.set(connectionId, (this.#byConnection.get(connectionId) ?? new Set()).add(member))
     setTimer(member, forgetIntervalMs, effects)
   }
@@ -146,12 +156,18 @@ export class DisconnectedMembers {
     const { groupId, memberId, connectionId } = member
     const { members } = this.#groups.get(groupId)!
     members.delete(memberId)
+    this.#sizeBytes -= bytesOf(member)
     if (members.size === 0) this.#groups.delete(groupId)
     const onConnection = this.#byConnection.get(connectionId)!
     onConnection.delete(member)
     if (onConnection.size === 0) this.#byConnection.delete(connectionId)
     effects.cancelTimer(timerKey(member))
   }
+}
+
+/** The ids are kept once more in the timer's key. */
+function bytesOf({ groupId, memberId }: WatchedMember): number {
+  return watchBytes + 2 * (stringBytes(groupId) + stringBytes(memberId))
 }
 
 function setTimer(member: WatchedMember, delayMs: number, effects: Effects): void {

@@ -66,6 +66,17 @@ test('a successor that is killed while its join waits is dropped too', () => {
   expect(good(bench.describe()).members.map(({ memberId }) => memberId)).toEqual(['member-3'])
 })
 
+test("the memory for a member's connection counts once, and only until the member is forgotten", () => {
+  const { bench, heartbeat } = stage()
+  const watchBytes = () => bench.machine.disconnected.sizeBytes
+  const bytes = watchBytes()
+  expect(bytes).toBeGreaterThan(1000)
+  heartbeat(2)
+  expect(watchBytes()).toBe(bytes)
+  bench.advance(sessionMs + 60_000)
+  expect(watchBytes()).toBe(0)
+})
+
 type Stage = ReturnType<typeof stage>
 
 test.each<[string, (staged: Stage) => unknown, Partial<JoinGroupRequest>?]>([
