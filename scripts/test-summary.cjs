@@ -5,16 +5,24 @@
 const { readFileSync } = require('node:fs')
 const { relative } = require('node:path')
 
+const firstLineCount = 4
+const lastLineCount = 20
+
 let passed = 0
 const failures = []
 const durations = []
 
-/** The start of the first error, and its place in the tests. Often only the end of a CI log is kept. */
+/**
+ * The start and the end of the first error, and its place in the tests. Often only the end of a CI log is kept.
+ * An error that holds a program's output has the reason near its end.
+ */
 function reasonOf([message] = []) {
   if (message === undefined) return ''
   const lines = message.split('\n')
   const isFrame = (line) => /^\s+at /.test(line)
-  const text = lines.filter((line) => !isFrame(line)).slice(0, 4)
+  const text = lines.filter((line) => !isFrame(line) && line.trim() !== '')
+  const omittedCount = text.length - firstLineCount - lastLineCount
+  if (omittedCount > 1) text.splice(firstLineCount, omittedCount, `(${omittedCount} more lines)`)
   const places = lines.filter((line) => isFrame(line) && !line.includes('node_modules')).slice(0, 3)
   return [...text, ...places].map((line) => `\n    ${line.trim().slice(0, 300)}`).join('')
 }

@@ -18,6 +18,7 @@ test('the CI summary gives the reason of a failure, and counts skipped tests, br
     'long.test.mjs': `test('takes an hour', { tags: ['long'] }, () => {})`,
     'b.test.mjs': "throw new Error('broken import')",
     'c.test.mjs': "test('adds', () => expect(1 + 1).toBe(3))",
+    'd.test.mjs': `test('runs', () => { throw new Error(['a command', ...Array(100).fill('output'), 'denied'].join('\\n\\n')) })`,
   })
   const node = (program: string, ...args: string[]) =>
     runProgram(process.execPath, [join(root, program), ...args], {
@@ -29,8 +30,9 @@ test('the CI summary gives the reason of a failure, and counts skipped tests, br
 
   const { exitCode, stdout, stderr } = await node('scripts/test-summary.cjs', 'report.json', 'missing.json')
   expect(exitCode).toBe(1)
-  expect(stdout).toMatch(/^Slowest files:\n( +\d+ s {2}\w+\.test\.mjs\n){4}1 passed, 4 failed\n$/)
+  expect(stdout).toMatch(/^Slowest files:\n( +\d+ s {2}\w+\.test\.mjs\n){5}1 passed, 5 failed\n$/)
   expect(stderr).toContain('SKIPPED: a.test.mjs > needs kcat')
   expect(stderr).toContain('FAILED: b.test.mjs: broken import')
   expect(stderr).toMatch(/FAILED: c\.test\.mjs > adds\n +AssertionError: expected 2 to be 3.*\n +at .*c\.test\.mjs:1/)
+  expect(stderr).toMatch(/Error: a command\n( +output\n){3} +\(78 more lines\)\n( +output\n){19} +denied\n/)
 })
