@@ -1,12 +1,14 @@
 // Builds dist/, and the small package in dist-client/. Plain JavaScript, because an install from git runs it on the user's Node.
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assembleClientPackage, reachableDeclarations } from './client-package.mjs'
 
 process.chdir(join(import.meta.dirname, '..'))
 rmSync('dist', { recursive: true, force: true })
 run('rolldown', 'rolldown', ['--config'])
+// npm does this only when it links the program, so an earlier `npm link` would fail with "Permission denied".
+chmodSync('dist/cli/main.js', 0o755)
 run('typescript', 'tsc', ['--project', 'tsconfig.build.json'])
 
 // tsc declares every module that the code imports, but the public types need only some.

@@ -77,8 +77,9 @@ function npm(cwd: string, ...args: string[]): Promise<Outcome> {
   return runProgram('npm', ['--prefix', cwd, ...args, ...quiet], { timeoutMs: 120_000 })
 }
 
+/** Runs in the project. In the checkout, `npx rookery` would build and run the checkout instead of the installed package. */
 function node(...args: string[]): Promise<Outcome> {
-  return runProgram(process.execPath, args)
+  return runProgram(process.execPath, args, { cwd: project })
 }
 
 function vitest(...args: string[]): Promise<Outcome> {
@@ -128,6 +129,13 @@ test('the tarball has the compiled sources, the documents, the proto and Prometh
   expect(compiled).toContain('dist/index.d.ts')
   expect(compiled.filter((path) => path.includes('simulated'))).toEqual([])
   expect(packed.size).toBeLessThan(5_500_000)
+})
+
+// npm makes the program executable only when it first links it, as `npm link` or `npx rookery` in a checkout does.
+test('the built program is executable, so a link to the checkout works after another build', async () => {
+  const { exitCode, stdout, output } = await runProgram(join(root, 'dist/cli/main.js'), ['--help'])
+  expect(exitCode, output).toBe(0)
+  expect(stdout).toContain('Usage: rookery')
 })
 
 test('the small package installs alone, is small, and sends and reads with every codec', async () => {
