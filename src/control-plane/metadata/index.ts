@@ -68,7 +68,6 @@ export {
   takesReplicaReports,
 } from './image.ts'
 export { partitionBytes, topicBytes } from './image-size.ts'
-export { jsonKeyOf } from './json-key.ts'
 export {
   endsTiering,
   laggingLeaderRecords,

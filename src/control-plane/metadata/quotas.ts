@@ -1,4 +1,4 @@
-import { jsonKeyOf } from './json-key.ts'
+import { jsonKeyOf } from '../../foundation/base/index.ts'
 
 /** The clients that a quota applies to. A null name stands for the default of its type. */
 export type QuotaEntity = readonly { readonly entityType: string; readonly entityName: string | null }[]

@@ -1,5 +1,6 @@
 import {
   dataBytes,
+  jsonKeyOf,
   PersistentMap,
   type PersistentMapEdit,
   stringBytes,
@@ -7,7 +8,6 @@ import {
   unreachable,
 } from '../../foundation/base/index.ts'
 import { type AccessControlEntry, AclTable, type AclTableEdit } from './acl-table.ts'
-import { jsonKeyOf } from './json-key.ts'
 import { type QuotaEntity, quotaKeys, sortedPartsOf } from './quotas.ts'
 
 /**

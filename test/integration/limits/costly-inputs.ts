@@ -3,6 +3,7 @@ import { costlyBatches } from './costly-batches.ts'
 import { costlyHttp } from './costly-http.ts'
 import { type CostlyInput, type CostlyNodeOptions, failuresOf } from './costly-node.ts'
 import { costlyRequests, otherCostlyRequests } from './costly-requests.ts'
+import { costlyStoredNames } from './costly-stored-names.ts'
 
 /**
  * A turn of this much processor time counts as a stall. It is far above what any input takes, so that no machine is too slow
@@ -11,7 +12,7 @@ import { costlyRequests, otherCostlyRequests } from './costly-requests.ts'
 const stallMs = 5000
 
 export function allCostlyInputs(): CostlyInput[] {
-  return [...costlyRequests(), ...otherCostlyRequests(), ...costlyBatches(), ...costlyHttp()]
+  return [...costlyRequests(), ...otherCostlyRequests(), ...costlyStoredNames(), ...costlyBatches(), ...costlyHttp()]
 }
 
 /** Throws if a title names no input. */

@@ -81,7 +81,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
   'long-keys': {
     edits: [
       {
-        file: 'src/control-plane/metadata/json-key.ts',
+        file: 'src/foundation/base/json-key.ts',
         text: 'maxHashedLength = 16_383',
         without: 'maxHashedLength = 1e9',
       },

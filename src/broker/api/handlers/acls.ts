@@ -1,5 +1,6 @@
 /** DescribeAcls, CreateAcls and DeleteAcls, 1 to 3. Without an authorizer they answer SECURITY_DISABLED. */
 
+import { jsonKeyOf } from '../../../foundation/base/index.ts'
 import {
   type AclBinding,
   type AclFilter,
@@ -35,7 +36,7 @@ export const describeAcls = defineApi({
     for (const acl of table.candidates(filter) ?? table.values()) {
       if (++count % aclsPerTurn === 0) await connection.loop.nextReadTurn()
       if (!matchesAclFilter(filter, acl)) continue
-      const pattern = `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`
+      const pattern = jsonKeyOf([acl.resourceType, acl.patternType, acl.resourceName])
       if (byPattern.get(pattern)?.push(acl) === undefined) byPattern.set(pattern, [acl])
     }
     const resources = await encodeArray(

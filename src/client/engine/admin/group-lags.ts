@@ -1,4 +1,4 @@
-import { partitionName, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
+import { jsonKeyOf, partitionName, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
 import { nextTurn } from '../../../foundation/platform/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
@@ -42,7 +42,7 @@ export async function surveyGroups(cluster: Cluster): Promise<{ groups: GroupLis
     try {
       const answer = await (await cluster.watched(coordinatorId)).call(apis.ListGroups, {})
       expectNoError('Groups', answer.errorCode)
-      for (const group of answer.groups) groups.set(group.groupId, listingOf(group, coordinatorId))
+      for (const group of answer.groups) groups.set(jsonKeyOf(group.groupId), listingOf(group, coordinatorId))
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
       problems.push(`The groups of broker ${coordinatorId} are missing: ${error.message}`)
@@ -183,10 +183,10 @@ async function readCommits(
   commits: Commits,
 ): Promise<void> {
   const byId = new Map<string, Row>()
-  for (const row of rows) byId.set(row.groupId, row)
+  for (const row of rows) byId.set(jsonKeyOf(row.groupId), row)
   let readInTurn = 0
   for (const { groupId, offsets } of groups) {
-    const row = byId.get(groupId)
+    const row = byId.get(jsonKeyOf(groupId))
     if (row === undefined) continue
     row.topics = [...offsets.byTopic.keys()].sort()
     for (const [topic, partitions] of offsets.byTopic) {

@@ -1,4 +1,4 @@
-import { addressText, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
+import { addressText, jsonKeyOf, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
@@ -28,7 +28,7 @@ export async function listGroups(cluster: Cluster): Promise<readonly GroupListin
   const groups = new Map<string, GroupListing>()
   for (const { nodeId } of (await cluster.refresh([])).brokers) {
     try {
-      for (const group of await groupsOf(cluster, nodeId)) groups.set(group.groupId, group)
+      for (const group of await groupsOf(cluster, nodeId)) groups.set(jsonKeyOf(group.groupId), group)
     } catch (error) {
       if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.

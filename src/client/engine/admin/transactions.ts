@@ -1,4 +1,4 @@
-import { RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
+import { jsonKeyOf, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
 import { apis, type DescribeTransactionsResponse, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
@@ -77,7 +77,8 @@ export async function surveyOpenTransactions(
         })
         // The others have ended or moved since they were listed.
         for (const found of described.transactionStates) {
-          if (openStates.includes(found.transactionState)) open.set(found.transactionalId, descriptionOf(found))
+          if (openStates.includes(found.transactionState))
+            open.set(jsonKeyOf(found.transactionalId), descriptionOf(found))
         }
       }
     } catch (error) {
@@ -86,7 +87,8 @@ export async function surveyOpenTransactions(
     }
   }
   await Promise.all((await cluster.refresh([])).brokers.map(({ nodeId }) => ask(nodeId)))
-  return { transactions: [...open.keys()].sort().map((id) => open.get(id)!), problems }
+  const transactions = [...open.values()].sort((left, right) => (left.transactionalId < right.transactionalId ? -1 : 1))
+  return { transactions, problems }
 }
 
 function descriptionOf(found: DescribeTransactionsResponse['transactionStates'][number]): TransactionDescription {

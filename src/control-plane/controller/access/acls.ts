@@ -1,4 +1,4 @@
-import { ipRangeOf, type Uuid } from '../../../foundation/base/index.ts'
+import { ipRangeOf, jsonKeyOf, type Uuid } from '../../../foundation/base/index.ts'
 import {
   type AclBinding,
   type AclFilter,
@@ -7,7 +7,7 @@ import {
   matchesAclFilter,
   stringSizeFault,
 } from '../../../foundation/protocol/index.ts'
-import { type AccessControlEntry, jsonKeyOf, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
+import type { AccessControlEntry, MetadataImage, MetadataRecord } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerRequest } from '../decision.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 
@@ -47,8 +47,8 @@ export function deleteAcls(image: MetadataImage, filters: readonly AclFilter[]):
   /** No index has the hosts, so one pass serves all filters of the request that name only a host. */
   const scan = ({ host }: AclFilter): Iterable<AccessControlEntry> => {
     if (host === null) return acls.values()
-    byHost ??= Map.groupBy(acls.values(), (acl) => acl.host)
-    return byHost.get(host) ?? []
+    byHost ??= Map.groupBy(acls.values(), (acl) => jsonKeyOf(acl.host))
+    return byHost.get(jsonKeyOf(host)) ?? []
   }
   let comparedCount = 0
   const ids: Uuid[] = []

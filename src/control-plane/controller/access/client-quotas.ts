@@ -9,6 +9,7 @@ import {
   quotaKeys,
 } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerRequest } from '../decision.ts'
+import { repeatedOf } from '../repeated.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 
 export interface AlterQuotaRequest {
@@ -28,11 +29,11 @@ export function alterClientQuotas(
   const changeCount = requests.reduce((sum, { changes }) => sum + Math.max(1, changes.length), 0)
   const refusal = changeCount > maxRecordsPerRequest ? tooManyChanges('quotas') : levelRefusal(image)
   if (refusal !== undefined) return { records: [], response: requests.map(() => refusal) }
-  const byEntity = Map.groupBy(requests, ({ entity }) => quotaEntityKey(entity))
+  const repeated = repeatedOf(requests, ({ entity }) => quotaEntityKey(entity))
   const records: MetadataRecord[] = []
   const response = requests.map((request): AlterQuotaResult => {
     const { entity, changes } = request
-    if (byEntity.get(quotaEntityKey(entity))!.length > 1) return invalidRequest('Duplicate entity in the request')
+    if (repeated.has(request)) return invalidRequest('Duplicate entity in the request')
     const fault = entityFault(entity) ?? changesFault(request) ?? nameSizeFault(request)
     if (fault !== undefined) return invalidRequest(fault)
     if (!validateOnly) for (const { key, value } of changes) records.push({ type: 'ClientQuota', entity, key, value })

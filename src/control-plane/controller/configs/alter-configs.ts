@@ -1,5 +1,5 @@
 import type { BrokerId } from '../../../foundation/base/index.ts'
-import { topicNameError } from '../../../foundation/base/index.ts'
+import { jsonKeyOf, topicNameError } from '../../../foundation/base/index.ts'
 import {
   tieringGenerationKey,
   topicStateOf,
@@ -10,7 +10,6 @@ import { stringSizeFault } from '../../../foundation/protocol/index.ts'
 import {
   endsTiering,
   groupSettingsFault,
-  jsonKeyOf,
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
@@ -21,6 +20,7 @@ import {
 } from '../../metadata/index.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from '../decision.ts'
 import { keepsElr, minInSyncKey, PartitionRules, uncleanKey } from '../elections/partition-change.ts'
+import { repeatedOf } from '../repeated.ts'
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from '../requests.ts'
 import { ScheduleTargets } from '../topics/schedule-topics.ts'
 import { changedStoreNotes, TieredTopics, withTieringFeature } from '../topics/tiered-topics.ts'
@@ -46,12 +46,12 @@ export function alterConfigs(
     const refusal = invalid(`The request has more than ${maxRecordsPerRequest} resources and configs`)
     return { records: [], response: requests.map(() => refusal) }
   }
-  const byResource = Map.groupBy(requests, keyOf)
+  const repeated = repeatedOf(requests, ({ resourceType, resourceName }) => jsonKeyOf([resourceType, resourceName]))
   const records: MetadataRecord[] = []
   const targets = new ScheduleTargets(image)
   const tiering = new TieredTopics(image, context.configRules.tiering)
   const response = requests.map((request): AlterConfigResult => {
-    if (byResource.get(keyOf(request))!.length > 1) return invalid(`${resourceOf(request)} is in the request twice`)
+    if (repeated.has(request)) return invalid(`${resourceOf(request)} is in the request twice`)
     if (request.resourceType === 'broker' && request.resourceName === tieredStoreResource.resourceName) {
       records.push(...changedStoreNotes(image, request))
       return { ok: true }
@@ -137,10 +137,6 @@ function eligibilityRefusal(image: MetadataImage, request: AlterConfigRequest): 
 /** Upper bound on the records that the request produces. */
 function recordCount(image: MetadataImage, { resourceType, resourceName, changes, replaces }: AlterConfigRequest) {
   return 1 + changes.size + (replaces ? image.configs.of(resourceType, resourceName).size : 0)
-}
-
-function keyOf({ resourceType, resourceName }: AlterConfigRequest): string {
-  return jsonKeyOf([resourceType, resourceName])
 }
 
 function resourceOf({ resourceType, resourceName }: AlterConfigRequest): string {

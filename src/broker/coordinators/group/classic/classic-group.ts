@@ -1,4 +1,4 @@
-import { assert, dataBytes, emptyMapBytes, maxTopicLength, stringBytes } from '../../../../foundation/base/index.ts'
+import { assert, dataBytes, emptyMapBytes, stringBytes } from '../../../../foundation/base/index.ts'
 import {
   ConsumerProtocolSubscription,
   decodeMessage,
@@ -9,6 +9,7 @@ import { type KeptText, keepText, type Ticket, textOf } from '../../runtime/inde
 import type { Group, HeldOffsets } from '../group.ts'
 import { GroupOffsets } from '../offsets.ts'
 import { PendingOffsets } from '../pending-offsets.ts'
+import { possibleTopicsOf } from '../possible-topics.ts'
 import type { GroupMetadata, GroupMetadataRecord } from '../records.ts'
 import type {
   GroupProtocol,
@@ -471,8 +472,7 @@ export class ClassicGroup implements Group {
     for (const member of this.members.values()) {
       const subscribed = topicsOf(member.metadataFor(this.#protocolName))
       if (subscribed === undefined) return undefined
-      // No topic has a longer name, and a Set of very long strings takes quadratic time.
-      for (const topic of subscribed) if (topic.length <= maxTopicLength) topics.add(topic)
+      for (const topic of possibleTopicsOf(subscribed)) topics.add(topic)
     }
     return topics
   }

@@ -1,8 +1,16 @@
-import { dataBytes, emptyMapBytes, stringBytes, type Uuid, unreachable } from '../../../../foundation/base/index.ts'
+import {
+  dataBytes,
+  emptyMapBytes,
+  jsonKeyOf,
+  stringBytes,
+  type Uuid,
+  unreachable,
+} from '../../../../foundation/base/index.ts'
 import type { GroupTopics } from '../context.ts'
 import type { Group, HeldOffsets } from '../group.ts'
 import { GroupOffsets } from '../offsets.ts'
 import { PendingOffsets } from '../pending-offsets.ts'
+import { possibleTopicsOf } from '../possible-topics.ts'
 import { topicsHash } from '../topics-hash.ts'
 import type { CommitRefusal, FetchRefusal, OffsetCommitRequest, OffsetFetchRequest } from '../types.ts'
 import { ConsumerMember, noProfile, type Subscription } from './consumer-member.ts'
@@ -155,9 +163,9 @@ export class ConsumerGroup implements Group {
 
   #subscriptionOf({ profile, pattern, match }: ConsumerMember): Subscription {
     const matched = match?.pattern === pattern ? match.topics : (this.topicsOfPattern(pattern) ?? [])
-    const named = profile.subscribedTopicNames
+    const named = possibleTopicsOf(profile.subscribedTopicNames)
     const topics = matched.length === 0 ? named : sortedNames([...named, ...matched])
-    return { key: JSON.stringify(topics), topics }
+    return { key: jsonKeyOf(topics), topics }
   }
 
   subscribedTopics(): ReadonlySet<string> {

@@ -10,6 +10,7 @@ import type { GroupTopic, GroupTopics } from '../context.ts'
 import type { Group, HeldOffsets } from '../group.ts'
 import { GroupOffsets } from '../offsets.ts'
 import { PendingOffsets } from '../pending-offsets.ts'
+import { possibleTopicsOf } from '../possible-topics.ts'
 import { topicsHash } from '../topics-hash.ts'
 import type { ShareGroupRecord } from './records.ts'
 import type { ShareAssignment, ShareMember } from './types.ts'
@@ -197,7 +198,7 @@ export function subscriptionsOf(members: ReadonlyMap<string, ShareMember>): (rea
 
 function topicNamesOf(members: ReadonlyMap<string, ShareMember>): Set<string> {
   const names = new Set<string>()
-  for (const list of subscriptionsOf(members)) for (const name of list) names.add(name)
+  for (const list of subscriptionsOf(members)) for (const name of possibleTopicsOf(list)) names.add(name)
   return names
 }
 

@@ -1,5 +1,6 @@
 import { listAcls } from '../../../../client/engine/admin/acls/index.ts'
 import { type Cluster, listUsers, RequestRefusedError } from '../../../../client/engine/index.ts'
+import { jsonKeyOf } from '../../../../foundation/base/index.ts'
 import { superUsersOf } from '../../../../foundation/config/index.ts'
 import { type Acl, aclOperations, ErrorCode } from '../../../../foundation/protocol/index.ts'
 import type { CallContext } from './call.ts'
@@ -18,13 +19,15 @@ interface User {
 export function users(input: Input, { node, withClient, surveys }: CallContext): Promise<readonly User[]> {
   const survey = async (cluster: Cluster) => {
     const scram = new Map((await listUsers(cluster)).map(({ name, credentials }) => [`User:${name}`, credentials]))
-    const byPrincipal = Map.groupBy((await allAcls(cluster)) ?? [], ({ principal }) => principal)
+    const byPrincipal = Map.groupBy((await allAcls(cluster)) ?? [], ({ principal }) => jsonKeyOf(principal))
     const superUsers = superUsersOf(node.config.values)
-    return [...new Set([...scram.keys(), ...byPrincipal.keys(), ...superUsers])].sort().map((principal) => ({
+    const withAcls = Array.from(byPrincipal.values(), (acls) => acls[0]!.principal)
+    const others = [...new Set([...scram.keys(), ...superUsers])].filter((each) => !byPrincipal.has(jsonKeyOf(each)))
+    return [...withAcls, ...others].sort().map((principal) => ({
       principal,
       mechanisms: scram.get(principal)?.map(({ mechanism }) => mechanism) ?? [],
       isSuperUser: superUsers.includes(principal),
-      aclCount: byPrincipal.get(principal)?.length ?? 0,
+      aclCount: byPrincipal.get(jsonKeyOf(principal))?.length ?? 0,
     }))
   }
   return surveys.take(

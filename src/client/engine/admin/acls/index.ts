@@ -50,7 +50,11 @@ function encodeFilter({ resourceType, resourceName, patternType, principal, host
   }
 }
 
+/** Finds equal ACLs by sorting, because a Map of very long texts takes quadratic time (see `maxHashedLength`). */
 function distinctSorted(acls: readonly Acl[]): Acl[] {
-  const byText = new Map(acls.map((acl) => [JSON.stringify(acl), acl]))
-  return [...byText.keys()].sort().map((text) => byText.get(text)!)
+  return acls
+    .map((acl) => ({ acl, text: JSON.stringify(acl) }))
+    .sort((a, b) => (a.text < b.text ? -1 : Number(a.text !== b.text)))
+    .filter(({ text }, i, sorted) => text !== sorted[i - 1]?.text)
+    .map(({ acl }) => acl)
 }

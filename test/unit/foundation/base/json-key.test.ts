@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { jsonKeyOf } from '../../../../src/control-plane/metadata/index.ts'
+import { jsonKeyOf } from '../../../../src/foundation/base/index.ts'
 
 test('a key is short enough for V8 to hash, and still tells long names apart', () => {
   const names = ['a', 'b', '\ud800', '\ud801'].map((end) => end.padStart(3000, '\u0001'))

@@ -1,0 +1,4 @@
+import { costlyStoredNames } from './costly-stored-names.ts'
+import { testCostlyInputs } from './withstands.ts'
+
+testCostlyInputs(costlyStoredNames())
