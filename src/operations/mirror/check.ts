@@ -2,7 +2,7 @@
 
 import { type Cluster, describeConfigs, listFeatures } from '../../client/engine/index.ts'
 import { metadataVersion } from '../../control-plane/metadata/index.ts'
-import { forEachBounded, isTrue, listText, nameText } from '../../foundation/base/index.ts'
+import { chunksOf, forEachBounded, isTrue, listText, nameText } from '../../foundation/base/index.ts'
 import { type AnyKey, brokerKeys, groupKeys } from '../../foundation/config/index.ts'
 import { type Acl, aclCodes, apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import {
@@ -19,6 +19,8 @@ import { conflictOf } from './conflicts.ts'
 import { type Finding, isProblem, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { type Clusters, pairTopics, viewFindings } from './plan.ts'
 import { survey } from './survey.ts'
+
+const groupsPerRequest = 200
 
 export interface MoveCheck {
   /** The selected topics of the source. */
@@ -194,12 +196,14 @@ async function groupFindings({ source, target }: Clusters, topics: ReadonlySet<s
     ...(await readShareGroups(source, topics, reading)),
   ]
   const ids = groups.map(({ groupId }) => groupId)
-  // Looking for a coordinator would create the target's offsets topic. Other brokers tell only whether Describe is missing.
-  const request = { groups: ids, includeAuthorizedOperations: true }
-  const answer = await target.retrying(async () => (await target.any()).call(apis.DescribeGroups, request))
-  for (const { groupId, errorCode, authorizedOperations } of answer.groups) {
-    const bits = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? 0 : authorizedOperations
-    if (lacking(bits, ['read']).length > 0) unwritable.push(groupId)
+  for (const some of chunksOf(ids, groupsPerRequest)) {
+    // Looking for a coordinator would create the target's offsets topic. Other brokers tell only whether Describe is missing.
+    const request = { groups: some, includeAuthorizedOperations: true }
+    const answer = await target.retrying(async () => (await target.any()).call(apis.DescribeGroups, request))
+    for (const { groupId, errorCode, authorizedOperations } of answer.groups) {
+      const bits = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? 0 : authorizedOperations
+      if (lacking(bits, ['read']).length > 0) unwritable.push(groupId)
+    }
   }
   if (hidden.length > 0) findings.push(denied('source', 'Describe', 'groups', hidden))
   if (unwritable.length > 0) findings.push(denied('target', 'Read', 'groups', unwritable))

@@ -9,7 +9,8 @@ import { MalformedRequestError, type Reader } from '../../../foundation/protocol
 
 /** The names of one element count together, because a key may join them. This is below V8's bound to leave room for a prefix. */
 export const longNameLength = 16_000
-export const maxLongNames = 128
+/** The most costly request with this many takes over a second. Rookery's own commands name 200 groups or ids in a request. */
+export const maxLongNames = 256
 
 /** These fields never become keys, and an application may really have many long ones. */
 const valueFields: ReadonlySet<string> = new Set(['value', 'committedMetadata', 'lastState', 'reason'])
