@@ -1,7 +1,11 @@
 import type { Coordination } from '../control-plane/coordination/index.ts'
 import type { MetadataImage } from '../control-plane/metadata/index.ts'
+import { chunksOf } from '../foundation/base/index.ts'
 
 type Outcome = { readonly ok: true } | { readonly ok: false; readonly message: string }
+
+/** So many ACLs stay within the limits of one change, even if their names are as long as possible. */
+const aclsAtOnce = 500
 
 /** Restores users, ACLs and quotas. Yields the outcomes of each request. */
 export async function* restoreSecurity(
@@ -10,8 +14,8 @@ export async function* restoreSecurity(
   limit: { readonly timeoutMs: number },
 ): AsyncGenerator<readonly Outcome[]> {
   const acls = difference(now.acls, wanted.acls)
-  if (acls.surplus.length > 0) yield await admin.deleteAcls(acls.surplus, limit)
-  if (acls.missing.length > 0) yield await admin.createAcls(acls.missing, limit)
+  for (const some of chunksOf(acls.surplus, aclsAtOnce)) yield await admin.deleteAcls(some, limit)
+  for (const some of chunksOf(acls.missing, aclsAtOnce)) yield await admin.createAcls(some, limit)
 
   // A request may name a user or an entity only once.
   const users = difference(now.credentials, wanted.credentials)

@@ -2,9 +2,9 @@
 import { type Acl, aclCodes, apis, decodeAcl, encodeAcl } from '../../../../foundation/protocol/index.ts'
 import type { Cluster } from '../../cluster.ts'
 import { expectNoError } from '../../errors.ts'
+import { type AclFilter, requestPartsOf } from './request-parts.ts'
 
-/** A field that is left out matches every ACL. */
-export type AclFilter = { readonly [Field in keyof Acl]?: Acl[Field] | undefined }
+export type { AclFilter }
 
 /** The ACLs that match any of the filters, sorted. Throws `RequestRefusedError`. */
 export async function listAcls(cluster: Cluster, filters: readonly AclFilter[]): Promise<readonly Acl[]> {
@@ -20,22 +20,27 @@ export async function listAcls(cluster: Cluster, filters: readonly AclFilter[]):
 
 /** An ACL that exists already is no error. Throws `RequestRefusedError` for the first that is refused. */
 export async function createAcls(cluster: Cluster, acls: readonly Acl[]): Promise<void> {
-  const creations = acls.map(encodeAcl).map((acl) => ({ ...acl, resourcePatternType: acl.patternType }))
-  await cluster.retrying(async () => {
-    const { results } = await (await cluster.forChange()).call(apis.CreateAcls, { creations })
-    for (const { errorCode, errorMessage } of results) expectNoError('ACLs', errorCode, errorMessage)
-  })
+  for (const part of requestPartsOf(acls, 'create')) {
+    const creations = part.map(encodeAcl).map((acl) => ({ ...acl, resourcePatternType: acl.patternType }))
+    await cluster.retrying(async () => {
+      const { results } = await (await cluster.forChange()).call(apis.CreateAcls, { creations })
+      for (const { errorCode, errorMessage } of results) expectNoError('ACLs', errorCode, errorMessage)
+    })
+  }
 }
 
 /** Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`. */
 export async function deleteAcls(cluster: Cluster, filters: readonly AclFilter[]): Promise<readonly Acl[]> {
-  const { filterResults } = await (await cluster.forChange()).call(apis.DeleteAcls, {
-    filters: filters.map(encodeFilter),
-  })
-  const deleted = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
-  for (const { errorCode, errorMessage } of [...filterResults, ...deleted])
-    expectNoError('ACLs', errorCode, errorMessage)
-  return distinctSorted(deleted.map(decodeAcl))
+  const all: Acl[] = []
+  for (const part of requestPartsOf(filters, 'delete')) {
+    const request = { filters: part.map(encodeFilter) }
+    const { filterResults } = await (await cluster.forChange()).call(apis.DeleteAcls, request)
+    const deleted = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
+    for (const { errorCode, errorMessage } of [...filterResults, ...deleted])
+      expectNoError('ACLs', errorCode, errorMessage)
+    for (const acl of deleted) all.push(decodeAcl(acl))
+  }
+  return distinctSorted(all)
 }
 
 function encodeFilter({ resourceType, resourceName, patternType, principal, host, operation, permission }: AclFilter) {

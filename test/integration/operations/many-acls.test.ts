@@ -1,0 +1,72 @@
+/** A cluster holds far more ACLs than one request may change. */
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { deleteAcls, listAcls } from '../../../src/client/engine/admin/acls/index.ts'
+import { Cluster } from '../../../src/client/engine/index.ts'
+import { maxRecordsPerRequest } from '../../../src/control-plane/controller/decision.ts'
+import { chunksOf } from '../../../src/foundation/base/index.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
+import { startBroker } from '../../../src/index.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
+import { range } from '../../support/clients/state-makers.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { creationOf, standardAuthorizer } from '../../support/security/acls.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+async function startCluster(topics: readonly string[] = []) {
+  const broker = await startBroker({ topics, config: { ...standardAuthorizer, 'super.users': 'User:ANONYMOUS' } })
+  onTestFinished(() => broker.stop())
+  const on = ['-b', broker.bootstrapServers]
+  return { broker, on, acls: async () => JSON.parse(await succeeds('acls', 'list', '--json', ...on)) }
+}
+
+async function startSource(groupIds: readonly string[]) {
+  const source = await startCluster(['orders'])
+  const client = await connect(source.broker.bootstrapServers, 60_000)
+  onTestFinished(() => client.close())
+  for (const part of chunksOf(groupIds, 200)) {
+    const creations = part.map((groupId) => creationOf(`allow app read group ${groupId}`))
+    const { results } = await client.request(apis.CreateAcls, 3, { creations })
+    expect(results.filter(({ errorCode }) => errorCode !== ErrorCode.NONE)).toEqual([])
+  }
+  return source
+}
+
+async function succeeds(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await rookeryInProcess(...args)
+  expect(code, `${args.join(' ')}: ${stderr.slice(0, 1000)}`).toBe(0)
+  return stdout
+}
+
+const manyIds = range(maxRecordsPerRequest + 1).map((i) => `billing-${i}`)
+
+test.each([
+  ['over 10,000 ACLs', manyIds],
+  ['hundreds of ACLs with very long names', range(300).map((i) => `${i}`.padEnd(16_001, 'x'))],
+])('a restore brings back %s', async (_, groupIds) => {
+  await using folder = await temporaryFolder()
+  const [source, target] = [await startSource(groupIds), await startCluster()]
+  const backup = join(folder.path, 'backup')
+  await succeeds('backup', '--to', backup, ...source.on)
+  await succeeds('restore', '--from', backup, ...target.on)
+  expect(await target.acls()).toEqual(await source.acls())
+})
+
+test('a mirror copies over 10,000 ACLs, and as many can be deleted by name', async () => {
+  const [source, target] = [await startSource(manyIds), await startCluster()]
+  await succeeds('mirror', 'copy', '--acls', '--from', source.broker.bootstrapServers, ...target.on)
+  expect(await target.acls()).toEqual(await source.acls())
+
+  const { bootstrapServers } = target.broker
+  const cluster = await Cluster.connect({ platform: createRealPlatform(), bootstrapServers, timeoutMs: 60_000 })
+  onTestFinished(() => cluster.close())
+  expect(await deleteAcls(cluster, await listAcls(cluster, [{}]))).toHaveLength(manyIds.length)
+  expect(await listAcls(cluster, [{}])).toEqual([])
+})
+
+test('a reset removes over 10,000 ACLs', async () => {
+  const { broker, acls } = await startSource(manyIds)
+  await broker.reset()
+  expect(await acls()).toEqual([])
+})
