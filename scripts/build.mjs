@@ -7,7 +7,7 @@ import { assembleClientPackage, reachableDeclarations } from './client-package.m
 process.chdir(join(import.meta.dirname, '..'))
 rmSync('dist', { recursive: true, force: true })
 run('rolldown', 'rolldown', ['--config'])
-// npm does this only when it links the program, so an earlier `npm link` would fail with "Permission denied".
+// npm does this only when it links the program, so after another build the linked command would fail with "Permission denied".
 chmodSync('dist/cli/main.js', 0o755)
 run('typescript', 'tsc', ['--project', 'tsconfig.build.json'])
 

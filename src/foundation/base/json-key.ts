@@ -4,8 +4,8 @@ export const maxHashedLength = 16_383
 /**
  * A key for a Map in memory, which is equal for values with equal JSON. A long key is replaced by its digest.
  *
- * The limit on long names in a request is not enough for two kinds of Map. In one, a key joins several names, and an escape takes
- * up to six characters. The other holds stored names, which came in many requests.
+ * Use it where the limit on long names in one request is not enough: where a key joins several names, or where the names are
+ * stored and so came in many requests.
  */
 export function jsonKeyOf(value: object | string): string {
   const json = JSON.stringify(value)

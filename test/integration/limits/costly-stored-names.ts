@@ -21,7 +21,7 @@ const anyAcl = {
   permissionType: any,
 }
 
-/** A comparison of two of these names reads all of both. */
+/** These names differ only at the end, so a comparison reads all of both. */
 const longName = (id: number) => `${id}`.padStart(maxHashedLength + 1, 'x')
 /** As many very long names as fit into the record of one member. */
 const longTopicNames = (member: number) => range(60).map((i) => longName(60 * member + i))

@@ -55,7 +55,7 @@ function encodeFilter({ resourceType, resourceName, patternType, principal, host
   }
 }
 
-/** Finds equal ACLs by sorting, because a Map of very long texts takes quadratic time (see `maxHashedLength`). */
+/** Finds equal ACLs by sorting, because a Map of very long texts takes quadratic time (see `foundation/base/json-key.ts`). */
 function distinctSorted(acls: readonly Acl[]): Acl[] {
   return acls
     .map((acl) => ({ acl, text: JSON.stringify(acl) }))

@@ -15,13 +15,13 @@ function consumerGroupOf(...subscriptions: string[][]) {
   return group
 }
 
-test('a consumer group keeps a subscribed name that is too long for a topic, but does not read it', () => {
+test('a consumer group keeps a subscribed name that is too long for a topic, but not among its topics', () => {
   const group = consumerGroupOf(names)
   expect([...group.subscribedTopics()]).toEqual([names[0]])
   expect(group.members.get('0')!.profile.subscribedTopicNames).toEqual(names)
 })
 
-test('a share group keeps a subscribed name that is too long for a topic, but does not read it', () => {
+test('a share group keeps a subscribed name that is too long for a topic, but not among its topics', () => {
   const group = new ShareGroup('g')
   const value = { rackId: null, clientId: '', clientHost: '', subscribedTopicNames: names }
   group.replay({ kind: 'share', part: 'member', groupId: 'g', memberId: 'm', value })
