@@ -32,6 +32,8 @@ export interface ConnectionOptions {
   /** Replaces `timeoutMs` for connecting, for the login, and for asking which versions the broker serves. */
   readonly connectTimeoutMs?: number
   readonly security?: ClientSecurity | undefined
+  /** The most elements in all lists of a response. By default only its size bounds them, because a listing grows with the cluster. */
+  readonly maxResponseElements?: number
   /** Ends the attempt to connect, or closes the connection at once. */
   readonly signal?: AbortSignal | undefined
 }
@@ -70,7 +72,11 @@ export class BrokerConnection {
 
   /** Throws `NetworkError`, `KafkaClientError`, `SecurityError`. */
   static async connect(given: ConnectionOptions): Promise<BrokerConnection> {
-    const options = { ...given, clientId: given.clientId ?? defaultClientId }
+    const options = {
+      maxResponseElements: Number.POSITIVE_INFINITY,
+      ...given,
+      clientId: given.clientId ?? defaultClientId,
+    }
     let client: KafkaClient | undefined
     const { platform, awake: time = platform, onSilent } = given
     const receivedBytes = () => client?.receivedBytes ?? 0

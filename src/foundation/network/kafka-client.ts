@@ -54,6 +54,8 @@ export interface KafkaClientOptions {
   readonly security?: ClientSecurity | undefined
   /** The broker that the address should lead to. A cached DNS answer may lead to another. With it, frames have checksums. */
   readonly expects?: { readonly clusterId: string; readonly nodeId: number } | undefined
+  /** The most elements in all lists of a response. Default: as many as a request may have. */
+  readonly maxResponseElements?: number | undefined
   /** True if the caller will call `releaseFetched`. */
   readonly reusesMemory?: boolean
   /** Ends the attempt to connect, or closes the connection at once. Each connection needs its own signal. */
@@ -315,6 +317,7 @@ export class KafkaClient {
     if (pending === undefined) throw new KafkaClientError('Received a response without a pending request')
     const { api, version, correlationId } = pending
     const reader = new Reader(frame)
+    reader.maxElements = this.#options.maxResponseElements ?? reader.maxElements
     const answered = readResponseHeader(api, version, reader)
     if (answered !== correlationId) {
       throw new KafkaClientError(`Received a response to request ${answered}; expected ${correlationId}`)

@@ -1,10 +1,13 @@
-import { partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
+import { chunksOf, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { groupByLeader, groupByTopic } from '../offsets.ts'
 import { listAtCoordinators } from './coordinator-listing.ts'
 import { describeTransaction, listTransactions, type TransactionDescription } from './transactions.ts'
+
+/** A leader describes every producer of a partition, and each may have thousands. */
+const partitionsPerRequest = 200
 
 /** A transaction as the leader of one partition sees it. */
 export interface OpenTransaction extends TopicPartition {
@@ -151,17 +154,27 @@ export async function openTransactions(
   cluster: Cluster,
   topicPartitions: readonly TopicPartition[],
 ): Promise<readonly OpenTransaction[]> {
-  return (await describeProducers(cluster, topicPartitions)).filter(({ startOffset }) => startOffset >= 0)
+  return await describeProducers(cluster, topicPartitions, ({ startOffset }) => startOffset >= 0)
 }
 
-/** The idempotent producers that the leaders remember. `startOffset` is -1 for one without an open transaction. */
+/**
+ * The idempotent producers that the leaders remember. `startOffset` is -1 for one without an open transaction.
+ * There may be millions, so `isWanted` drops the others as the responses come.
+ */
 export async function describeProducers(
   cluster: Cluster,
   topicPartitions: readonly TopicPartition[],
+  isWanted: (producer: OpenTransaction) => boolean = () => true,
 ): Promise<readonly OpenTransaction[]> {
   return await cluster.retrying(async () => {
     const byLeader = [...(await groupByLeader(cluster, topicPartitions))]
-    return (await Promise.all(byLeader.map(([leaderId, led]) => askLeader(cluster, leaderId, led)))).flat()
+    const askInParts = async (leaderId: number, led: readonly TopicPartition[]) => {
+      const answers: OpenTransaction[][] = []
+      for (const part of chunksOf(led, partitionsPerRequest))
+        answers.push((await askLeader(cluster, leaderId, part)).filter(isWanted))
+      return answers.flat()
+    }
+    return (await Promise.all(byLeader.map(([leaderId, led]) => askInParts(leaderId, led)))).flat()
   })
 }
 

@@ -31,7 +31,9 @@ export class Reader {
   readonly #end: number
   #position: number
   #objectsLeft: number
-  #elementsLeft = maxElements
+  #elementCount = 0
+  /** A message with more is malformed. */
+  maxElements = maxElements
   /** The bytes of all strings so far. A string with a character outside ASCII counts twice, as it may in the heap. */
   textBytes = 0
   /** A message with more is malformed. */
@@ -52,7 +54,7 @@ export class Reader {
 
   /** The elements of all arrays so far. */
   get elementCount(): number {
-    return maxElements - this.#elementsLeft
+    return this.#elementCount
   }
 
   get remaining(): number {
@@ -239,9 +241,9 @@ export class Reader {
 
   #elements(count: number, minElementBytes: number): number {
     this.#count(count, minElementBytes)
-    this.#elementsLeft -= Math.max(count, 0)
-    if (this.#elementsLeft < 0) throw new MalformedRequestError(`Message holds more than ${maxElements} elements`)
-    return count
+    this.#elementCount += Math.max(count, 0)
+    if (this.#elementCount <= this.maxElements) return count
+    throw new MalformedRequestError(`Message holds more than ${this.maxElements} elements`)
   }
 
   #count(count: number, minElementBytes: number): number {
