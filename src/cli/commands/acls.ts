@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
+import { maxChangesPerRequest } from '../../client/engine/index.ts'
 import { counted, dashed } from '../../foundation/base/index.ts'
 import { type Acl, aclPatternOf, aclPrincipalOf } from '../../foundation/protocol/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
@@ -74,7 +75,8 @@ export async function remove(options: AclOptions): Promise<void> {
       return note('rookery: No ACL matches. `rookery acls list` shows all ACLs')
     }
     if (!options.yes && !(await confirmed(`${aclTable(found)}Delete ${counted(found.length, 'ACL')}?`))) return
-    const deleted = await deleteAcls(cluster, filters)
+    // A broker refuses filters that match more ACLs than one request may change.
+    const deleted = await deleteAcls(cluster, found.length > maxChangesPerRequest ? found : filters)
     await show(options, deleted, () => `${aclTable(deleted)}${counted(deleted.length, 'ACL')} deleted\n`)
     await noteSchedulesOfAcls(
       cluster,

@@ -5,6 +5,7 @@
  *                  first-answer.ts asks a second broker when one is silent; known-topics.ts caches the metadata
  *                  cluster-view.ts asks for metadata: metadata-brokers.ts chooses the broker, and broker-views.ts compares all
  *                  awake-time.ts and silence.ts keep blocking, quotas and slow links out of the timeouts
+ *                  request-limits.ts says when a change needs several requests
  *   connect-options.ts, option-checks.ts, client-error.ts   options and errors of `rookery/client` and the queue
  *   admin/         functions that describe or change a cluster, one subject a file. Their results are the JSON that
  *                  `rookery ... --json` prints and the console's pages read
@@ -225,6 +226,7 @@ export {
   scheduleTargetFault,
 } from './queue-topics.ts'
 export { badField, headerTexts, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
+export { maxChangesPerRequest } from './request-limits.ts'
 export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'
 export {

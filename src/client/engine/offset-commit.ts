@@ -1,7 +1,8 @@
-import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { chunksOf, chunksWithin, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import type { Cluster } from './cluster.ts'
-import { expectNoError } from './errors.ts'
+import { expectNoError, RequestRefusedError } from './errors.ts'
+import { maxTextPerRequest } from './request-limits.ts'
 import { noFence, type WriteFence } from './write-fence.ts'
 
 export interface Commit extends TopicPartition {
@@ -23,12 +24,53 @@ export function commitTopicsOf(commits: readonly Commit[]) {
   }))
 }
 
-/** Commits from outside the group. Returns false if the group has members. */
+/** Rookery refuses a commit with more. */
+const maxOffsetsPerCommit = 100_000
+/** Rookery and Kafka answer with one of these if a commit does not fit into one batch of `__consumer_offsets`. */
+const tooLargeCodes: readonly number[] = [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.INVALID_COMMIT_OFFSET_SIZE]
+
+/**
+ * Commits from outside the group. Returns false if the group has members, and has then stored nothing.
+ *
+ * A broker stores a commit as one batch, which holds about 10,000 offsets by default. Only the broker knows its limit. So all
+ * offsets go in one commit if it takes them, and otherwise in halves.
+ */
 export async function commitOffsets(
   cluster: Cluster,
   groupId: string,
   commits: readonly Commit[],
   fence: WriteFence = noFence,
+): Promise<boolean> {
+  const parts = chunksWithin(commits, [
+    { max: maxOffsetsPerCommit, sizeOf: () => 1 },
+    { max: maxTextPerRequest, sizeOf: ({ metadata }) => metadata?.length ?? 0 },
+  ])
+  let storedCount = 0
+  do {
+    const part = parts.shift() ?? []
+    try {
+      if (!(await commitTogether(cluster, groupId, part, fence))) return joinedAfter(storedCount, groupId)
+      storedCount += part.length
+    } catch (error) {
+      const isTooLarge = error instanceof RequestRefusedError && tooLargeCodes.includes(error.errorCode)
+      if (!isTooLarge || part.length <= 1) throw error
+      parts.unshift(...chunksOf(part, Math.ceil(part.length / 2)))
+    }
+  } while (parts.length > 0)
+  return true
+}
+
+function joinedAfter(storedCount: number, groupId: string): false {
+  if (storedCount === 0) return false
+  const reason = `A member joined when only ${storedCount} of them were stored`
+  throw new RequestRefusedError(`Offsets of group ${groupId}`, ErrorCode.UNKNOWN_MEMBER_ID, reason)
+}
+
+async function commitTogether(
+  cluster: Cluster,
+  groupId: string,
+  commits: readonly Commit[],
+  fence: WriteFence,
 ): Promise<boolean> {
   const topics = commitTopicsOf(commits)
   return await cluster.retrying(async () => {

@@ -17,7 +17,7 @@ export {
   percentText,
   totalShareOf,
 } from './broker-load.ts'
-export { chunksOf } from './chunks.ts'
+export { chunksOf, chunksWithin } from './chunks.ts'
 export {
   type AnyJson,
   ClientError,

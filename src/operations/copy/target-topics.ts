@@ -227,7 +227,7 @@ export async function ensureCopies(
   return copies
 }
 
-/** Sets keys, by topic, in one request. Null deletes a key. */
+/** Sets keys, by topic. Null deletes a key. After a failure, some of the topics may have their new keys. */
 export async function setTopicSettings(
   target: Cluster,
   changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,

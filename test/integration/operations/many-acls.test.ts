@@ -1,11 +1,8 @@
 /** A cluster holds far more ACLs than one request may change. */
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { deleteAcls, listAcls } from '../../../src/client/engine/admin/acls/index.ts'
-import { Cluster } from '../../../src/client/engine/index.ts'
 import { maxRecordsPerRequest } from '../../../src/control-plane/controller/decision.ts'
 import { chunksOf } from '../../../src/foundation/base/index.ts'
-import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
@@ -53,16 +50,12 @@ test.each([
   expect(await target.acls()).toEqual(await source.acls())
 })
 
-test('a mirror copies over 10,000 ACLs, and as many can be deleted by name', async () => {
+test('a mirror copies over 10,000 ACLs, and one command deletes them', async () => {
   const [source, target] = [await startSource(manyIds), await startCluster()]
   await succeeds('mirror', 'copy', '--acls', '--from', source.broker.bootstrapServers, ...target.on)
   expect(await target.acls()).toEqual(await source.acls())
-
-  const { bootstrapServers } = target.broker
-  const cluster = await Cluster.connect({ platform: createRealPlatform(), bootstrapServers, timeoutMs: 60_000 })
-  onTestFinished(() => cluster.close())
-  expect(await deleteAcls(cluster, await listAcls(cluster, [{}]))).toHaveLength(manyIds.length)
-  expect(await listAcls(cluster, [{}])).toEqual([])
+  expect(await succeeds('acls', 'delete', '--user', 'app', '--yes', ...target.on)).toContain('ACLs deleted')
+  expect(await target.acls()).toEqual([])
 })
 
 test('a reset removes over 10,000 ACLs', async () => {

@@ -1,4 +1,4 @@
-import { chunksOf } from '../../../foundation/base/index.ts'
+import { chunksOf, chunksWithin } from '../../../foundation/base/index.ts'
 import { apis, configOperations, ErrorCode, resourceTypes } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
@@ -10,6 +10,7 @@ import {
   UnknownBrokerError,
   type UnknownTopicError,
 } from '../errors.ts'
+import { maxChangesPerRequest, maxTextPerRequest } from '../request-limits.ts'
 import { noFence, type WriteFence } from '../write-fence.ts'
 
 /** A resource with settings. A broker is named by its id; '' means the defaults for all brokers. */
@@ -157,7 +158,11 @@ export async function describeTopicSettings(
   return described
 }
 
-/** Sets keys of many topics in one request; null deletes a key. It is retried if `check` throws a retriable error. */
+/**
+ * Sets keys of many topics; null deletes a key. A request is retried if `check` throws a retriable error.
+ *
+ * Thousands of topics need several requests, so a failure may leave only some changed. All keys of one topic change together.
+ */
 export async function alterTopicSettings(
   cluster: Cluster,
   changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,
@@ -165,7 +170,6 @@ export async function alterTopicSettings(
   validateOnly = false,
   fence: WriteFence = noFence,
 ): Promise<void> {
-  if (changes.size === 0) return
   const resources = [...changes].map(([topic, values]) => ({
     ...protocolName({ kind: 'topic', name: topic }),
     configs: [...values].map(([name, value]) => ({
@@ -174,11 +178,22 @@ export async function alterTopicSettings(
       configOperation: value === null ? configOperations.delete : configOperations.set,
     })),
   }))
-  await cluster.retrying(async () => {
-    const request = { resources, validateOnly, mirrorFence: await fence([...changes.keys()]) }
-    const { responses } = await (await cluster.forChange()).call(apis.IncrementalAlterConfigs, request)
-    for (const { resourceName: topic, errorCode, errorMessage } of responses) check({ topic, errorCode, errorMessage })
-  })
+  const parts = chunksWithin(resources, [
+    { max: maxChangesPerRequest, sizeOf: ({ configs }) => 1 + configs.length },
+    {
+      max: maxTextPerRequest,
+      sizeOf: ({ configs }) => configs.reduce((sum, { value }) => sum + (value?.length ?? 0), 0),
+    },
+  ])
+  for (const part of parts) {
+    await cluster.retrying(async () => {
+      const mirrorFence = await fence(part.map(({ resourceName }) => resourceName))
+      const request = { resources: part, validateOnly, mirrorFence }
+      const { responses } = await (await cluster.forChange()).call(apis.IncrementalAlterConfigs, request)
+      for (const { resourceName: topic, errorCode, errorMessage } of responses)
+        check({ topic, errorCode, errorMessage })
+    })
+  }
 }
 
 /** The ids of the groups that have settings of their own, whether or not the groups exist. */

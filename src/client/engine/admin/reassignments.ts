@@ -1,7 +1,8 @@
-import { isUnderReplicated, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
+import { chunksOf, isUnderReplicated, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
+import { maxChangesPerRequest } from '../request-limits.ts'
 import { isConnectionFault } from '../retry-state.ts'
 
 /** Replicas that a partition has, or is to have, the preferred leader first. */
@@ -34,6 +35,17 @@ export async function alterReassignments(
   cluster: Cluster,
   changes: readonly ReassignmentChange[],
   { keepsReplicaCount = false } = {},
+): Promise<readonly PartitionOutcome[]> {
+  const outcomes: (readonly PartitionOutcome[])[] = []
+  for (const part of chunksOf(changes, maxChangesPerRequest))
+    outcomes.push(await alterInOneRequest(cluster, part, keepsReplicaCount))
+  return outcomes.flat()
+}
+
+async function alterInOneRequest(
+  cluster: Cluster,
+  changes: readonly ReassignmentChange[],
+  keepsReplicaCount: boolean,
 ): Promise<readonly PartitionOutcome[]> {
   const connection = await cluster.controller()
   const topics = [...grouped(changes)].map(([name, partitions]) => ({

@@ -1,0 +1,94 @@
+/** A cluster holds more than one request may change, and more than one request may name. */
+import { expect, onTestFinished, test } from 'vitest'
+import { brokerClientOptions } from '../../../src/broker/node/index.ts'
+import { alterTopicSettings, Cluster, describeTopicSettings } from '../../../src/client/engine/index.ts'
+import { commitOffsets } from '../../../src/client/engine/offset-commit.ts'
+import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
+import { memoryLimitsFor } from '../../../src/foundation/platform/memory-limits.ts'
+import { apis, ErrorCode, maxElements } from '../../../src/foundation/protocol/index.ts'
+import { type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
+import { joinConsumer, range } from '../../support/clients/state-makers.ts'
+
+async function start(options: BrokerOptions) {
+  const broker = await startBroker(options)
+  const { bootstrapServers } = broker
+  const cluster = await Cluster.connect({ platform: createRealPlatform(), bootstrapServers, timeoutMs: 60_000 })
+  onTestFinished(async () => {
+    cluster.close()
+    await broker.stop()
+  })
+  return { broker, cluster }
+}
+
+/** The batch of a commit holds about 60 of these offsets. */
+const smallBatches = { topics: [{ name: 'orders', partitions: 200 }], config: { 'message.max.bytes': 5000 } }
+const commits = range(200).map((partition) => ({ topic: 'orders', partition, offset: partition, metadata: '' }))
+
+async function committedIn(cluster: Cluster): Promise<number[]> {
+  const coordinator = await cluster.coordinatorOf('billing')
+  const { topics } = await coordinator.call(apis.OffsetFetch, { groupId: 'billing', topics: null })
+  return topics.flatMap(({ partitions }) => partitions.map((each) => each.committedOffset)).sort((a, b) => a - b)
+}
+
+test('offsets that do not fit into one commit are all stored', async () => {
+  const { cluster } = await start(smallBatches)
+  expect(await commitOffsets(cluster, 'billing', commits)).toBe(true)
+  expect(await committedIn(cluster)).toEqual(range(200))
+})
+
+test('one offset that does not fit into a commit is an error', async () => {
+  const { cluster } = await start({ topics: ['orders'], config: { 'message.max.bytes': 3000 } })
+  const tooLarge = [{ ...commits[0]!, metadata: 'm'.repeat(4000) }]
+  await expect(commitOffsets(cluster, 'billing', tooLarge)).rejects.toThrow('UNKNOWN_SERVER_ERROR')
+})
+
+test('if a member joins between two commits, the error says how many offsets were stored', async () => {
+  const { broker, cluster } = await start(smallBatches)
+  const member = await connect(broker.bootstrapServers)
+  onTestFinished(() => member.close())
+  const joinAfterFirstCommit = async () => {
+    if ((await committedIn(cluster)).length > 0) expect(await joinConsumer(member, 'billing')).toBe(ErrorCode.NONE)
+    return []
+  }
+  await expect(commitOffsets(cluster, 'billing', commits, joinAfterFirstCommit)).rejects.toThrow('only 50 of them')
+  expect(await committedIn(cluster)).toEqual(range(50))
+})
+
+test('over 10,000 settings of topics are changed, and each request has its own fence', async () => {
+  const topics = range(1000).map((i) => `orders-${i}`)
+  const { cluster } = await start({ topics })
+  const keys = ['retention', 'segment', 'flush', 'delete.retention', 'file.delete.delay', 'segment.jitter']
+    .map((key) => `${key}.ms`)
+    .concat(['retention', 'segment', 'index.interval', 'max.message'].map((key) => `${key}.bytes`))
+  const settings = new Map(keys.map((key) => [key, '100000000']))
+  const fenced: (readonly string[])[] = []
+  const fence = async (names: readonly string[]) => {
+    fenced.push(names)
+    return []
+  }
+  const errorCodes = new Set<number>()
+  const changes = new Map(topics.map((topic) => [topic, settings]))
+  await alterTopicSettings(cluster, changes, ({ errorCode }) => errorCodes.add(errorCode), false, fence)
+  expect([...errorCodes]).toEqual([ErrorCode.NONE])
+  expect(fenced).toEqual([topics.slice(0, 909), topics.slice(909)])
+  expect((await describeTopicSettings(cluster, topics, keys)).map(({ own }) => own)).toEqual(topics.map(() => settings))
+})
+
+test('a command reads a response with more elements than a request may have', async () => {
+  const { cluster } = await start({})
+  const topics = range(maxElements).map((i) => ({ name: `unknown-${i}` }))
+  const answer = await (await cluster.any()).call(apis.Metadata, { topics, allowAutoTopicCreation: false })
+  expect(answer.topics.length + answer.brokers.length).toBe(maxElements + 1)
+})
+
+test("the node's heap limits the elements of a response that its own clients read", () => {
+  const address = { host: 'localhost', port: 9092 }
+  const limitsFor = (heapMiB: number) => {
+    const platform = { ...createRealPlatform(), memory: memoryLimitsFor(heapMiB * 2 ** 20, 2 ** 34) }
+    const { overridesFor } = brokerClientOptions(platform, () => ({ address }) as never)
+    return [address, { ...address, port: 9093 }].map((each) => overridesFor!(each).maxResponseElements)
+  }
+  expect(limitsFor(256)).toEqual([maxElements, maxElements])
+  for (const limit of limitsFor(2048)) expect(limit! / 2_000_000).toBeCloseTo(1, 0)
+})
