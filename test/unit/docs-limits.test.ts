@@ -18,6 +18,7 @@ const constants: Readonly<Record<string, string>> = {
   'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
   'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
   'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',
+  'SCRAM credentials': 'control-plane/controller/access/credentials.ts maxChanges',
   'Names and values': 'control-plane/controller/entry-size.ts maxTextBytesPerRequest',
   'A pattern of a subscription': 'broker/coordinators/group/consumer/topic-patterns.ts maxPatternSize',
   'A pattern of ListTransactions': 'broker/api/handlers/list-transactions.ts maxPatternSize',
