@@ -8,6 +8,7 @@ import { costlyFixes } from './fixes.ts'
 test('the inputs that once ended or stalled a node are served, or refused at a limit', async () => {
   const titles = [
     ...Object.values(costlyFixes).flatMap(({ inputs }) => inputs),
+    'IncrementalAlterConfigs resources: strings that grow in JSON',
     'DescribeProducers topics: distinct ones',
     'many headers in gzip: compaction',
     'many headers in gzip: command log dump',

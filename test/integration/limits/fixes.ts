@@ -86,7 +86,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
         without: 'maxHashedLength = 1e9',
       },
     ],
-    inputs: ['IncrementalAlterConfigs resources: strings that grow in JSON'],
+    inputs: ['console users: stored ACLs with very long principals'],
     failure: /A turn took/,
   },
   'values-of-a-body': {
