@@ -78,11 +78,11 @@ async function showAndCommit(
   cluster: Cluster,
   groupId: string,
   offsets: readonly OffsetReset[],
-  options: CopyOptions,
+  options: CopyOptions & Pick<ResetOptions, 'shiftBy'>,
   warning?: string,
 ): Promise<void> {
   const executed = options.execute === true
-  if (executed) await applyReset(cluster, groupId, offsets)
+  if (executed) await applyReset(cluster, groupId, offsets, { isShift: options.shiftBy !== undefined })
   await show(options, { groupId, executed, offsets }, () =>
     table(
       [

@@ -70,7 +70,7 @@ export async function resetOffsets(
       continue
     }
     const resets = await plan(cluster, groupId, options)
-    if (options.execute) await applyReset(cluster, groupId, resets)
+    if (options.execute) await applyReset(cluster, groupId, resets, { isShift: options.shiftBy !== undefined })
     for (const { topic, partition, newOffset } of resets) rows.push([groupId, topic, partition, newOffset])
   }
   if (options.export)

@@ -26,14 +26,12 @@ export function commitTopicsOf(commits: readonly Commit[]) {
 
 /** Rookery refuses a commit with more. */
 const maxOffsetsPerCommit = 100_000
-/** Rookery and Kafka answer with one of these if a commit does not fit into one batch of `__consumer_offsets`. */
-const tooLargeCodes: readonly number[] = [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.INVALID_COMMIT_OFFSET_SIZE]
 
 /**
  * Commits from outside the group. Returns false if the group has members, and has then stored nothing.
  *
  * A broker stores a commit as one batch, which holds about 10,000 offsets by default. Only the broker knows its limit. So all
- * offsets go in one commit if it takes them, and otherwise in halves.
+ * offsets go in one commit if it takes them, and otherwise in halves. After an error, some of them may be stored.
  */
 export async function commitOffsets(
   cluster: Cluster,
@@ -52,8 +50,7 @@ export async function commitOffsets(
       if (!(await commitTogether(cluster, groupId, part, fence))) return joinedAfter(storedCount, groupId)
       storedCount += part.length
     } catch (error) {
-      const isTooLarge = error instanceof RequestRefusedError && tooLargeCodes.includes(error.errorCode)
-      if (!isTooLarge || part.length <= 1) throw error
+      if (!isTooLarge(error) || part.length <= 1) throw error
       parts.unshift(...chunksOf(part, Math.ceil(part.length / 2)))
     }
   } while (parts.length > 0)
@@ -62,8 +59,25 @@ export async function commitOffsets(
 
 function joinedAfter(storedCount: number, groupId: string): false {
   if (storedCount === 0) return false
-  const reason = `A member joined when only ${storedCount} of them were stored`
+  const reason = `A member joined when only ${storedCount} of them were stored. Stop the members, and set all offsets again`
   throw new RequestRefusedError(`Offsets of group ${groupId}`, ErrorCode.UNKNOWN_MEMBER_ID, reason)
+}
+
+/** Like `commitOffsets`, but stores all offsets or none. After a partial shift, a second run would shift that part again. */
+export async function commitShift(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<boolean> {
+  try {
+    return await commitTogether(cluster, groupId, commits, noFence)
+  } catch (error) {
+    if (!isTooLarge(error)) throw error
+    const reason = `${commits.length} offsets may be too many for one commit. Shift fewer topics or partitions at a time`
+    throw new RequestRefusedError(`Offsets of group ${groupId}`, error.errorCode, reason)
+  }
+}
+
+/** Rookery and Kafka answer with one of these codes if a commit does not fit into one batch of `__consumer_offsets`. */
+function isTooLarge(error: unknown): error is RequestRefusedError {
+  const codes: readonly number[] = [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.INVALID_COMMIT_OFFSET_SIZE]
+  return error instanceof RequestRefusedError && codes.includes(error.errorCode)
 }
 
 async function commitTogether(

@@ -3,5 +3,5 @@
 /** Rookery and Kafka refuse a request that changes more topics, partitions, settings or ACLs. */
 export const maxChangesPerRequest = 10_000
 
-/** The characters of all names and values. This is below a node's limits on all strings, and on the number of very long names. */
+/** The characters in the fields that can be long. This is far below a node's limit on strings, and holds under 200 very long names. */
 export const maxTextPerRequest = 3_000_000

@@ -4,11 +4,11 @@ import { brokerClientOptions } from '../../../src/broker/node/index.ts'
 import { alterTopicSettings, Cluster, describeTopicSettings } from '../../../src/client/engine/index.ts'
 import { commitOffsets } from '../../../src/client/engine/offset-commit.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
-import { memoryLimitsFor } from '../../../src/foundation/platform/memory-limits.ts'
 import { apis, ErrorCode, maxElements } from '../../../src/foundation/protocol/index.ts'
 import { type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { joinConsumer, range } from '../../support/clients/state-makers.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 
 async function start(options: BrokerOptions) {
   const broker = await startBroker(options)
@@ -55,6 +55,17 @@ test('if a member joins between two commits, the error says how many offsets wer
   expect(await committedIn(cluster)).toEqual(range(50))
 })
 
+test('a shift is never divided, because a second run would shift the stored part again', async () => {
+  const { broker, cluster } = await start(smallBatches)
+  await commitOffsets(cluster, 'billing', commits)
+  const reset = (...args: string[]) =>
+    rookeryInProcess('groups', 'reset-offsets', 'billing', ...args, '--execute', '-b', broker.bootstrapServers)
+  expect(await reset('--shift-by=-1')).toMatchObject({ code: 1, stderr: expect.stringContaining('Shift fewer') })
+  expect(await committedIn(cluster)).toEqual(range(200))
+  expect(await reset('--to', 'earliest')).toMatchObject({ code: 0 })
+  expect(await committedIn(cluster)).toEqual(range(200).fill(0))
+})
+
 test('over 10,000 settings of topics are changed, and each request has its own fence', async () => {
   const topics = range(1000).map((i) => `orders-${i}`)
   const { cluster } = await start({ topics })
@@ -82,13 +93,8 @@ test('a command reads a response with more elements than a request may have', as
   expect(answer.topics.length + answer.brokers.length).toBe(maxElements + 1)
 })
 
-test("the node's heap limits the elements of a response that its own clients read", () => {
+test('a client inside a node keeps the limit of elements, with its own broker and with others', () => {
   const address = { host: 'localhost', port: 9092 }
-  const limitsFor = (heapMiB: number) => {
-    const platform = { ...createRealPlatform(), memory: memoryLimitsFor(heapMiB * 2 ** 20, 2 ** 34) }
-    const { overridesFor } = brokerClientOptions(platform, () => ({ address }) as never)
-    return [address, { ...address, port: 9093 }].map((each) => overridesFor!(each).maxResponseElements)
-  }
-  expect(limitsFor(256)).toEqual([maxElements, maxElements])
-  for (const limit of limitsFor(2048)) expect(limit! / 2_000_000).toBeCloseTo(1, 0)
+  const { overridesFor } = brokerClientOptions(createRealPlatform(), () => ({ address }) as never)
+  for (const port of [9092, 9093]) expect(overridesFor!({ ...address, port }).maxResponseElements).toBe(maxElements)
 })

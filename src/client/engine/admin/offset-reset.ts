@@ -2,7 +2,7 @@ import { partitionName, type TopicPartition, UsageError } from '../../../foundat
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { isShareGroup } from '../membership.ts'
-import { commitOffsets } from '../offset-commit.ts'
+import { commitOffsets, commitShift } from '../offset-commit.ts'
 import { byTopicAndPartition, earliest, latest, listOffsets } from '../offsets.ts'
 import { type Froms, missingPartition, startingOffsetsEach } from '../starting-offsets.ts'
 import { type CommittedOffset, fetchCommitted } from './groups.ts'
@@ -107,6 +107,7 @@ export async function applyReset(
   cluster: Cluster,
   groupId: string,
   resets: readonly (TopicPartition & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
+  { isShift = false } = {},
 ): Promise<void> {
   if (await isShareGroup(cluster, groupId)) return await alterShareOffsets(cluster, groupId, resets)
   const commits = resets.map(({ topic, partition, newOffset: offset, metadata = '' }) => ({
@@ -115,5 +116,6 @@ export async function applyReset(
     offset,
     metadata,
   }))
-  if (!(await commitOffsets(cluster, groupId, commits))) throw activeGroupError(groupId)
+  const commit = isShift ? commitShift : commitOffsets
+  if (!(await commit(cluster, groupId, commits))) throw activeGroupError(groupId)
 }

@@ -1,8 +1,9 @@
 /**
  * Divides a change of ACLs that is too large for one request, such as the restore of a large cluster's backup.
  *
- * The requests take effect one by one, and any of them may fail. So their order must never allow what is denied at the end, and
- * must not take away the caller's own permission to go on, which an ACL on the cluster decides.
+ * The requests take effect one by one, and any of them may fail. So denials are created first and deleted last, and a failure
+ * allows nothing that is denied at the end. ACLs on the cluster decide whether the caller may go on, so they all come at the end.
+ * They are one request, unless they alone exceed its limits.
  */
 
 import { chunksWithin } from '../../../../foundation/base/index.ts'
