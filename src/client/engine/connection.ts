@@ -8,6 +8,7 @@ import {
   ErrorCode,
   type MessageInput,
   type MessageType,
+  maxFrameBytes,
   type VersionRange,
 } from '../../foundation/protocol/index.ts'
 import { ClusterUnreachableError, expectNoError } from './errors.ts'
@@ -73,7 +74,7 @@ export class BrokerConnection {
   /** Throws `NetworkError`, `KafkaClientError`, `SecurityError`. */
   static async connect(given: ConnectionOptions): Promise<BrokerConnection> {
     const options = {
-      maxResponseElements: Number.POSITIVE_INFINITY,
+      maxResponseElements: maxFrameBytes, // Infinity would make V8 store that field of every Reader as a boxed number
       ...given,
       clientId: given.clientId ?? defaultClientId,
     }

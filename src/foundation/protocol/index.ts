@@ -139,7 +139,7 @@ export {
   type MessageInput,
   type MessageType,
 } from './encoding/message.ts'
-export { maxElements, maxStringBytes, Reader } from './encoding/reader.ts'
+export { maxElements, maxFrameBytes, maxStringBytes, Reader } from './encoding/reader.ts'
 export type { EncodedArray, EncodedElement } from './encoding/schema.ts'
 export {
   decodeRecordKey,
