@@ -15,6 +15,7 @@ const constants: Readonly<Record<string, string>> = {
   'Elements other than numbers': 'foundation/protocol/encoding/reader.ts freeObjects',
   'One string': 'foundation/protocol/encoding/reader.ts maxStringBytes',
   'Elements of a request that each': 'broker/api/limits/long-names.ts maxLongNames',
+  'Such elements whose names': 'broker/api/limits/long-names.ts maxAlikeNames',
   'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
   'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
   'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',

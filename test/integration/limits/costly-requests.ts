@@ -7,8 +7,9 @@
 import type { ServedApi } from '../../../src/broker/api/api.ts'
 import { auditRules } from '../../../src/broker/api/audit/rules.ts'
 import { nodeApis } from '../../../src/broker/api/index.ts'
-import { longNameLength, maxLongNames } from '../../../src/broker/api/limits/long-names.ts'
+import { alikeLength, longNameLength, maxAlikeNames } from '../../../src/broker/api/limits/long-names.ts'
 import { minResponseLimitBytes } from '../../../src/broker/api/limits/request-limits.ts'
+import { maxHashedLength } from '../../../src/foundation/base/json-key.ts'
 import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { maxElements } from '../../../src/foundation/protocol/encoding/reader.ts'
 import type { Field, Fields } from '../../../src/foundation/protocol/encoding/schema.ts'
@@ -84,7 +85,14 @@ const fillings: Readonly<Record<string, Filling>> = {
     elementLength: longNameLength,
     suits: isString,
   },
-  'the longest strings, as many as are allowed': { vary: alikeUpToTheEnd, maxCount: maxLongNames, suits: isString },
+  'the longest strings, as many as are allowed': { vary: alikeUpToTheEnd, maxCount: maxAlikeNames, suits: isString },
+  'very long strings that differ near their beginning': {
+    vary: (usual, field, index, length) =>
+      isString(field) ? `${index}`.padStart(alikeLength, 'x').padEnd(length, 'x') : usual,
+    textBytes: 2 * acceptedTextBytes,
+    elementLength: maxHashedLength + 10,
+    suits: isString,
+  },
   // JSON writes this character as six, so a key that is made of JSON is far longer than the name.
   'strings that grow in JSON': {
     vary: (usual, field, index, length) => (isString(field) ? `${index}`.padStart(length, '\u0001') : usual),

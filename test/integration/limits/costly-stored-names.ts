@@ -2,7 +2,7 @@
  * Very long names that pile up over many requests, each of which is within the limits. V8 hashes such names by their length alone,
  * so code that puts all of them into one Map takes quadratic time.
  */
-import { maxLongNames } from '../../../src/broker/api/limits/long-names.ts'
+import { maxAlikeNames } from '../../../src/broker/api/limits/long-names.ts'
 import { chunksOf, maxHashedLength } from '../../../src/foundation/base/index.ts'
 import type { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { aclCodes, apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
@@ -93,7 +93,7 @@ async function createAcls(client: KafkaClient, fieldsOf: (id: number) => object)
     operation: aclCodes.operation.read,
     permissionType: aclCodes.permission.allow,
   }
-  for (const ids of chunksOf(range(storedCount), maxLongNames)) {
+  for (const ids of chunksOf(range(storedCount), maxAlikeNames)) {
     const creations = ids.map((id) => ({ ...usual, ...fieldsOf(id) }))
     for (const result of (await client.request(apis.CreateAcls, 3, { creations })).results) check(result)
   }

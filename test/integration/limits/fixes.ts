@@ -74,7 +74,9 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     failure: outOfHeap,
   },
   'long-names': {
-    edits: [{ file: 'src/broker/api/limits/long-names.ts', text: 'maxLongNames = 256', without: 'maxLongNames = 1e9' }],
+    edits: [
+      { file: 'src/broker/api/limits/long-names.ts', text: 'maxAlikeNames = 256', without: 'maxAlikeNames = 1e9' },
+    ],
     inputs: ['IncrementalAlterConfigs resources: the longest strings in ASCII'],
     failure: /A turn took/,
   },

@@ -80,12 +80,15 @@ test('100,000 groups are listed and described', { tags: ['long'], timeout: 600_0
   expect(described.groups.filter(({ groupState }) => groupState === 'Empty')).toHaveLength(groups.length)
 })
 
-// The commands and the console ask for 200 groups in one request.
 test('groups with very long ids, which one client has stored, do not keep an operator from listing all', async () => {
-  const ids = range(210).map((i) => `${i}`.padEnd(16_001, 'x'))
+  const ids = range(300).map((i) => `${i}`.padEnd(16_001, 'x'))
   await makeMany(ids.length, 10, (i) => commit(client, ids[i]!, 1))
   const args = ['groups', 'list', '--json', '-b', node.process.bootstrapServers]
   const { exitCode, stdout, stderr } = await runProgram(process.execPath, [...node.command, ...args])
   expect(exitCode, stderr).toBe(0)
   expect(ids.filter((id) => !stdout.includes(`"${id}"`))).toHaveLength(0)
+
+  // `kafka-consumer-groups.sh --all-groups` names all groups in one request.
+  const { groups } = await client.request(apis.DescribeGroups, 5, { groups: ids })
+  expect(groups.filter(({ groupState }) => groupState === 'Empty')).toHaveLength(ids.length)
 })

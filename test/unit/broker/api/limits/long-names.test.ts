@@ -11,6 +11,25 @@ test('a request may have 256 very long names, and any number of shorter ones', (
   expect(check({ groups: many(257, text(16_001)) })).toThrow(refusal)
 })
 
+const numbered = (length: number) => Array.from({ length }, (_, i) => `${i}`.padEnd(20_000, 'x'))
+
+test('a request may have 2,000 very long names that differ near their beginning', () => {
+  expect(check({ groups: numbered(2000) })).not.toThrow()
+  expect(check({ creations: numbered(2000).map((resourceName) => ({ host: '*', resourceName })) })).not.toThrow()
+  expect(check({ groups: numbered(2001) })).toThrow('more than 2000 elements whose names have over 16000 characters')
+})
+
+test('several sets of names that begin alike may together cost as much as one set of 256', () => {
+  const sets = (count: number) => ({ groups: numbered(count).flatMap((name) => many(128, name)) })
+  expect(check(sets(4))).not.toThrow()
+  expect(check(sets(5))).toThrow(refusal)
+})
+
+test('names that begin alike count even if another name of their elements differs', () => {
+  const creations = numbered(257).map((resourceName) => ({ resourceName, principal: text(20_000) }))
+  expect(check({ creations })).toThrow(refusal)
+})
+
 test('the names of one element count together', () => {
   expect(check({ creations: many(257, { resourceName: text(8001), principal: text(8000) }) })).toThrow(refusal)
 })
