@@ -226,7 +226,7 @@ export {
   scheduleTargetFault,
 } from './queue-topics.ts'
 export { badField, headerTexts, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
-export { maxChangesPerRequest } from './request-limits.ts'
+export { idsPerRequest, maxChangesPerRequest } from './request-limits.ts'
 export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'
 export {

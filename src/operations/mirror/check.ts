@@ -1,6 +1,6 @@
 /** The check before a move. It sends only requests that read. */
 
-import { type Cluster, describeConfigs, listFeatures } from '../../client/engine/index.ts'
+import { type Cluster, describeConfigs, idsPerRequest, listFeatures } from '../../client/engine/index.ts'
 import { metadataVersion } from '../../control-plane/metadata/index.ts'
 import { chunksOf, forEachBounded, isTrue, listText, nameText } from '../../foundation/base/index.ts'
 import { type AnyKey, brokerKeys, groupKeys } from '../../foundation/config/index.ts'
@@ -19,8 +19,6 @@ import { conflictOf } from './conflicts.ts'
 import { type Finding, isProblem, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { type Clusters, pairTopics, viewFindings } from './plan.ts'
 import { survey } from './survey.ts'
-
-const groupsPerRequest = 200
 
 export interface MoveCheck {
   /** The selected topics of the source. */
@@ -196,7 +194,7 @@ async function groupFindings({ source, target }: Clusters, topics: ReadonlySet<s
     ...(await readShareGroups(source, topics, reading)),
   ]
   const ids = groups.map(({ groupId }) => groupId)
-  for (const some of chunksOf(ids, groupsPerRequest)) {
+  for (const some of chunksOf(ids, idsPerRequest)) {
     // Looking for a coordinator would create the target's offsets topic. Other brokers tell only whether Describe is missing.
     const request = { groups: some, includeAuthorizedOperations: true }
     const answer = await target.retrying(async () => (await target.any()).call(apis.DescribeGroups, request))

@@ -4,6 +4,7 @@ import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { latest, probeOffsets } from '../offsets.ts'
+import { idsPerRequest } from '../request-limits.ts'
 import { allPartitionsOf, type GroupListing, listGroups, listingOf } from './groups.ts'
 import { askShareOffsets } from './share-offsets.ts'
 
@@ -31,8 +32,6 @@ export interface LocalCoordinator {
 }
 
 const offsetsPerTurn = 3000
-/** Keeps each request short for the broker. */
-const groupsPerRequest = 200
 
 /** Like `listGroups`, but a broker that fails is reported instead of waited for. */
 export async function surveyGroups(cluster: Cluster): Promise<{ groups: GroupListing[]; problems: string[] }> {
@@ -129,8 +128,8 @@ async function fetchShareLags(
 ): Promise<void> {
   const connection = await cluster.watched(coordinatorId)
   if (!connection.serves(apis.DescribeShareGroupOffsets)) return
-  for (let start = 0; start < rows.length; start += groupsPerRequest) {
-    const byId = new Map(rows.slice(start, start + groupsPerRequest).map((row) => [row.groupId, row]))
+  for (let start = 0; start < rows.length; start += idsPerRequest) {
+    const byId = new Map(rows.slice(start, start + idsPerRequest).map((row) => [row.groupId, row]))
     for (const { groupId, offsets } of await askShareOffsets(connection, [...byId.keys()])) {
       const row = byId.get(groupId)
       if (row === undefined) continue
@@ -158,8 +157,8 @@ async function fetchCommits(
   commits: Commits,
 ): Promise<void> {
   const connection = await cluster.watched(coordinatorId)
-  for (let start = 0; start < rows.length; start += groupsPerRequest) {
-    const asked = rows.slice(start, start + groupsPerRequest)
+  for (let start = 0; start < rows.length; start += idsPerRequest) {
+    const asked = rows.slice(start, start + idsPerRequest)
     const groups = asked.map(({ groupId }) => ({ groupId, topics: null }))
     const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups, mayBeStale: true })
     const byId = new Map(asked.map((row) => [row.groupId, row]))

@@ -1,10 +1,9 @@
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { assignedPartitions } from '../membership.ts'
+import { idsPerRequest } from '../request-limits.ts'
 import { type GroupLag, groupLags, type LocalCoordinator } from './group-lags.ts'
 import type { GroupListing } from './groups.ts'
-
-const groupsPerRequest = 200
 
 /** Those of `groups` that have committed an offset in `topic` or are assigned one of its partitions, with their lag in it. */
 export async function readersOf(
@@ -20,7 +19,7 @@ export async function readersOf(
   for (const [coordinatorId, own] of Map.groupBy(others, (each) => each.coordinatorId)) {
     const connection = await cluster.watched(coordinatorId)
     while (own.length > 0) {
-      const byType = Map.groupBy(own.splice(0, groupsPerRequest), ({ type }) => type)
+      const byType = Map.groupBy(own.splice(0, idsPerRequest), ({ type }) => type)
       const [classic, groupIds] = ['classic', 'consumer'].map((type) => byType.get(type)?.map(({ groupId }) => groupId))
       const ofClassic = classic && (await connection.call(apis.DescribeGroups, { groups: classic }))
       for (const { groupId, members } of ofClassic?.groups ?? []) {

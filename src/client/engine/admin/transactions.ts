@@ -2,6 +2,7 @@ import { jsonKeyOf, RookeryError, type TopicPartition } from '../../../foundatio
 import { apis, type DescribeTransactionsResponse, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
+import { idsPerRequest } from '../request-limits.ts'
 
 export interface TransactionListing {
   readonly transactionalId: string
@@ -57,7 +58,6 @@ export async function describeTransaction(
 }
 
 const openStates = ['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence']
-const idsPerRequest = 200
 
 /** The transactions that have not ended, sorted by id. A broker that fails is reported instead of waited for. */
 export async function surveyOpenTransactions(

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { checkLongNames } from '../../../../../src/broker/api/limits/long-names.ts'
+import { idsPerRequest, maxTextPerRequest } from '../../../../../src/client/engine/request-limits.ts'
 
 const many = <T>(length: number, element: T) => Array.from({ length }, () => element)
 const text = (length: number) => 'x'.repeat(length)
@@ -42,4 +43,9 @@ test('values of settings, metadata of offsets and records do not count as names'
   const long = text(32_767)
   const element = { name: 'orders', value: long, committedMetadata: long, records: Buffer.from(long) }
   expect(check({ topics: many(1000, element) })).not.toThrow()
+})
+
+test("the requests of Rookery's own commands stay within the limits", () => {
+  expect(check({ groups: many(idsPerRequest, text(32_767)) })).not.toThrow()
+  expect(check({ creations: many(Math.ceil(maxTextPerRequest / 16_001), { principal: text(16_001) }) })).not.toThrow()
 })
