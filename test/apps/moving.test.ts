@@ -13,7 +13,7 @@ import { endOffsets } from '../../src/operations/copy/quiet.ts'
 import { batchAt } from '../../src/operations/copy/raw-fetch.ts'
 import { Clients } from '../smoke/clients.ts'
 import { until } from '../support/condition.ts'
-import { rookeryInProcess } from '../support/in-process/rookery-in-process.ts'
+import { rookeryInProcess, succeeds } from '../support/in-process/rookery-in-process.ts'
 import { type KafkaBroker, startKafkaBroker } from '../support/processes/kafka-broker.ts'
 import { describeWithPeer, type Peer } from '../support/processes/peers.ts'
 import { runProgram } from '../support/processes/programs.ts'
@@ -58,12 +58,6 @@ describeWithPeer('zookeeper', 'Kafka 3.9 as the source', (peer) => {
   test('a mirror and a restored backup have the same records as Kafka', slow, expectEqualCopies)
   test('Kafka as the target is refused', expectKafkaRefused)
 })
-
-async function succeeds(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await rookeryInProcess(...args)
-  expect(code, `${stdout}${stderr}`).toBe(0)
-  return stdout
-}
 
 async function create(cluster: Cluster, topics: Record<string, Record<string, string>>, partitions: number) {
   const wanted = Object.entries(topics).map(([name, configs]) => ({ name, partitions, replicationFactor: 1, configs }))

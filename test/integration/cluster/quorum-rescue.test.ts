@@ -4,7 +4,7 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { apis } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
-import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { rookeryInProcess, succeeds } from '../../support/in-process/rookery-in-process.ts'
 import { readmeExample } from '../../support/manual/readme.ts'
 import { ClusterProcesses, votersOf } from '../../support/processes/cluster-processes.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -39,12 +39,6 @@ function controllersOf(cluster: ClusterProcesses) {
 
 function rescuedSettings(cluster: ClusterProcesses) {
   return { 'controller.quorum.voters': '', 'controller.quorum.bootstrap.servers': controllersOf(cluster) }
-}
-
-async function succeeds(...args: string[]) {
-  const { code, stdout, stderr } = await rookeryInProcess(...args)
-  expect(code, stderr).toBe(0)
-  return stdout
 }
 
 /** Each topic has one partition, on these brokers. */

@@ -7,7 +7,7 @@ import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { range } from '../../support/clients/state-makers.ts'
-import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { succeeds } from '../../support/in-process/rookery-in-process.ts'
 import { creationOf, standardAuthorizer } from '../../support/security/acls.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -28,12 +28,6 @@ async function startSource(groupIds: readonly string[]) {
     expect(results.filter(({ errorCode }) => errorCode !== ErrorCode.NONE)).toEqual([])
   }
   return source
-}
-
-async function succeeds(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await rookeryInProcess(...args)
-  expect(code, `${args.join(' ')}: ${stderr.slice(0, 1000)}`).toBe(0)
-  return stdout
 }
 
 const manyIds = range(maxRecordsPerRequest + 1).map((i) => `billing-${i}`)

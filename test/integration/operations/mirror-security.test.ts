@@ -6,7 +6,7 @@ import { apis, buildBatch, ErrorCode } from '../../../src/foundation/protocol/in
 import { type SecurityOptions, startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { startWorker, workOff } from '../../support/groups/jobs.ts'
-import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { rookeryInProcess, succeeds } from '../../support/in-process/rookery-in-process.ts'
 import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
 import { connectAs, scramModule } from '../../support/security/logins.ts'
 import { startMirror } from '../../support/storage/mirrors.ts'
@@ -66,12 +66,6 @@ async function startSource(allow: readonly Grant[]) {
   await source.admin('quotas set --user app --produce 10MiB')
   await source.admin('acls add --user app --topic orders --allow write')
   return source
-}
-
-async function succeeds(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await rookeryInProcess(...args)
-  expect(code, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0)
-  return stdout
 }
 
 async function expectCopied({ broker, admin }: Awaited<ReturnType<typeof startSecured>>, withAccess: boolean) {

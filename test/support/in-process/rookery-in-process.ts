@@ -1,4 +1,4 @@
-import { vi } from 'vitest'
+import { expect, vi } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { type Finished, type RunOptions, rookery } from '../processes/rookery-process.ts'
 
@@ -18,6 +18,13 @@ export async function rookeryInProcess(...args: string[]): Promise<Finished> {
     process.exitCode = undefined
     for (const spy of spies) spy.mockRestore()
   }
+}
+
+/** Runs a command in this process, and returns its output. Fails the test unless the exit code is 0. */
+export async function succeeds(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await rookeryInProcess(...args)
+  expect(code, `${args.join(' ')}: ${stdout.slice(-2000)}${stderr.slice(0, 2000)}`).toBe(0)
+  return stdout
 }
 
 let isBusy = false
