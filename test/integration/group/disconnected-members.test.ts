@@ -68,6 +68,19 @@ test.each([1, 3])('only a member that its client has disconnected makes way (dat
   expect(await membersOf('joined-early')).toEqual(['new', 'old'])
 })
 
+test('members still join when the broker can watch no more connections, and it warns once', async () => {
+  await using folder = await temporaryFolder()
+  await using broker = await BrokerProcess.start({ folder: folder.path, config: { 'data.threads': 1 } })
+  const connection = await open(broker.bootstrapServers)
+  const warnings = () => broker.program.lines().filter((line) => line.includes('too many members to watch'))
+  // With such an id, a member takes about 32 KB of the 8 MiB.
+  const joinGroup = (i: number) => join(connection, `${i}`.padEnd(15_000, 'g'), 'member')
+  for (let i = 0; i < 200; i++) await joinGroup(i)
+  expect(warnings()).toEqual([])
+  for (let i = 200; i < 300; i++) await joinGroup(i)
+  await expect.poll(warnings, { timeout: 20_000 }).toEqual([expect.stringContaining(key)])
+})
+
 test.each([
   ['only on loopback', '127.0.0.1', {}, '2000'],
   ['only on loopback, and the setting is given', '127.0.0.1', { [key]: -1 }, '-1'],

@@ -15,7 +15,6 @@ interface Kind {
   /** The beginning of its row in the sizing table, if it has one. */
   readonly sizingRow?: string
   readonly count: number
-  readonly graceMs?: number
   /** Runs before each measurement. */
   readonly settle?: (broker: MeasuredBroker) => Promise<void>
   /** Adds the units with these ids. */
@@ -55,12 +54,6 @@ const kinds: readonly Kind[] = [
     row: 'Classic group with one member',
     sizingRow: 'Groups with one member',
     count: 3000,
-    add: each(make.joinClassic),
-  },
-  {
-    row: 'Classic group under `group.disconnected.member.grace.ms`',
-    count: 3000,
-    graceMs: 2000,
     add: each(make.joinClassic),
   },
   { row: 'Consumer group with one member', count: 3000, add: each(make.joinConsumer) },
@@ -105,10 +98,10 @@ function documentedIn(page: string, row: string): number {
 test.for(kinds)(
   '$row: the estimate and the manual are near the real size',
   { timeout: 1_800_000 },
-  async ({ row, sizingRow, count, graceMs = -1, settle, add }, { annotate }) => {
+  async ({ row, sizingRow, count, settle, add }, { annotate }) => {
     await using folder = await temporaryFolder()
-    // A single node on loopback has a grace period by default, and a node in production has none.
-    const settings = { ...fewPartitions, 'group.disconnected.member.grace.ms': graceMs }
+    // A single node on loopback has a grace period by default, whose memory lies outside the budget.
+    const settings = { ...fewPartitions, 'group.disconnected.member.grace.ms': -1 }
     await using broker = await MeasuredBroker.start(folder.path, 512, settings)
     const estimate = async () => (await broker.scrape()).sum('rookery_state_bytes')
     const measure = async () => {
@@ -138,3 +131,21 @@ test.for(kinds)(
     expect(Math.abs(sizedBytes / budgetBytes - 1), `the sizing table, with ${sizes}`).toBeLessThan(0.2)
   },
 )
+
+test('the connection of a member takes the documented bytes, up to 8 MiB for all members', async () => {
+  const growthWith = async (graceMs: number) => {
+    await using folder = await temporaryFolder()
+    const settings = { ...fewPartitions, 'group.disconnected.member.grace.ms': graceMs }
+    await using broker = await MeasuredBroker.start(folder.path, 512, settings)
+    const liveBytesAfter = async (ids: number[]) => {
+      await each(make.joinClassic)(broker, ids)
+      return (await readHeap(broker.process)).liveBytes
+    }
+    const [first, few] = [await liveBytesAfter(range(500)), await liveBytesAfter(range(4000, 500))]
+    return { few: few - first, many: (await liveBytesAfter(range(15_000, 4500))) - first }
+  }
+  const [watched, plain] = [await growthWith(2000), await growthWith(-1)]
+  const documented = documentedIn('internals/bounds.md', 'Connection of a member')
+  expect(Math.abs((watched.few - plain.few) / 4000 / documented - 1)).toBeLessThan(0.2)
+  expect(watched.many - plain.many).toBeLessThan(1.2 * 8 * 2 ** 20)
+})

@@ -81,7 +81,7 @@ export class DisconnectedMembers {
     this.#memberships = memberships
   }
 
-  /** An estimate, for the memory budget. */
+  /** An estimate, for the limit in `MemberConnections`. */
   get sizeBytes(): number {
     return this.#sizeBytes
   }
@@ -92,8 +92,8 @@ export class DisconnectedMembers {
     return isHandingOver ? Math.min(intervalMs, handOverIntervalMs) : intervalMs
   }
 
-  /** To be called after the group has decided on the request. */
-  onRequest(request: MemberRequest, now: Now): Effects {
+  /** To be called after the group has decided on the request. Without room, the sender keeps its whole session. */
+  onRequest(request: MemberRequest, now: Now, hasRoom: () => boolean): Effects {
     const effects = new Effects(now)
     const { groupId, memberId, connectionId } = request
     const kind = this.#memberships.kindOf(groupId, memberId)
@@ -102,7 +102,7 @@ export class DisconnectedMembers {
     if (known !== undefined && known.connectionId === connectionId && !request.isNewMember) return effects
     if (known !== undefined) this.#forget(known, effects)
     if (request.isNewMember) this.#noteSuccessor(request, effects)
-    if (kind === 'dynamic') this.#watch({ groupId, memberId, connectionId, hasSuccessor: false }, effects)
+    if (kind === 'dynamic' && hasRoom()) this.#watch({ groupId, memberId, connectionId, hasSuccessor: false }, effects)
     return effects
   }
 

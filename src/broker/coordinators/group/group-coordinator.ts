@@ -163,6 +163,7 @@ export class GroupCoordinator {
     if (config.disconnectedMemberGraceMs === undefined) return
     this.#connections = new MemberConnections({
       clock: platform.clock,
+      logger,
       machineOf: (partition) => this.#runtime.machineOf(partition),
       tell: (partition, decide) =>
         void this.#runtime.run<void>(

@@ -61,7 +61,7 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
   }
 
   get sizeBytes(): number {
-    return this.#groups.sizeBytes + this.disconnected.sizeBytes
+    return this.#groups.sizeBytes
   }
 
   get idleBytes(): number {

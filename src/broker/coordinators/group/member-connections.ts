@@ -1,5 +1,6 @@
 import { type ConnectionFacts, closedByClient } from '../../../foundation/network/index.ts'
 import type { Clock } from '../../../foundation/platform/index.ts'
+import type { Logger } from '../../../foundation/telemetry/index.ts'
 import type { Now } from '../runtime/index.ts'
 import type { Effects } from './effects.ts'
 import type { GroupMachine } from './group-machine.ts'
@@ -15,6 +16,7 @@ export interface Sender {
 
 interface Host {
   readonly clock: Clock
+  readonly logger: Logger
   /** Undefined unless this broker has the partition of `__consumer_offsets` loaded. */
   machineOf(partition: number): GroupMachine | undefined
   /** Runs a decision that nobody waits for. */
@@ -27,11 +29,20 @@ interface WatchedConnection {
   readonly partitions: Set<number>
 }
 
+/**
+ * The heap for all watched members, which is enough for about 6,000. It is not taken from the memory budget, because a node
+ * would then refuse groups that it holds without a grace period.
+ */
+const maxWatchBytes = 8 * 1024 * 1024
+
 /** Turns the members' requests, and the closes of their connections, into inputs for `DisconnectedMembers`. */
 export class MemberConnections {
   readonly #host: Host
   readonly #connections = new WeakMap<MemberConnection, WatchedConnection>()
+  /** The partitions of `__consumer_offsets` that may have watched members. */
+  readonly #partitions = new Set<number>()
   #lastConnectionId = 0
+  #hasWarned = false
 
   constructor(host: Host) {
     this.#host = host
@@ -46,8 +57,22 @@ export class MemberConnections {
     const { connectionId, partitions } = this.#connections.get(connection) ?? this.#watch(connection)
     const noted = { groupId, memberId, isNewMember, connectionId, openedMs: connection.openedMs }
     partitions.add(partition)
-    this.#host.tell(partition, ({ disconnected }, now) => disconnected.onRequest(noted, now))
+    this.#partitions.add(partition)
+    this.#host.tell(partition, ({ disconnected }, now) => disconnected.onRequest(noted, now, () => this.#checkRoom()))
     return response
+  }
+
+  /** True if another member can be watched. Warns the first time that it cannot. */
+  #checkRoom(): boolean {
+    let bytes = 0
+    for (const partition of this.#partitions) bytes += this.#host.machineOf(partition)?.disconnected.sizeBytes ?? 0
+    if (bytes < maxWatchBytes) return true
+    if (!this.#hasWarned) {
+      const effect = 'group.disconnected.member.grace.ms applies to further members only once there is room again'
+      this.#host.logger.warn({ maxWatchBytes, effect }, 'too many members to watch their connections')
+    }
+    this.#hasWarned = true
+    return false
   }
 
   /** A connection that has closed already reports no close, so its members keep their whole session. */

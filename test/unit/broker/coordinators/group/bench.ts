@@ -110,7 +110,7 @@ export class Bench {
 
   /** The machine keeps a running total, which must not drift from the sizes of its groups. */
   #checkSize(): void {
-    let bytes = this.machine.disconnected.sizeBytes
+    let bytes = 0
     let count = 0
     for (const group of this.machine.groups) {
       if (++count > maxRecountedGroups) return

@@ -9,7 +9,9 @@ function stage(request: Partial<JoinGroupRequest> = {}) {
   const bench = new Bench({ disconnectedMemberGraceMs: graceMs })
   const { disconnected } = bench.machine
   const note = (memberId: string, connectionId: number, isNewMember: boolean, openedMs = bench.now.monotonicMs) =>
-    bench.apply(disconnected.onRequest({ groupId: 'g', memberId, isNewMember, connectionId, openedMs }, bench.now))
+    bench.apply(
+      disconnected.onRequest({ groupId: 'g', memberId, isNewMember, connectionId, openedMs }, bench.now, () => true),
+    )
   const { ids, generation } = bench.stable(1, request)
   const old = ids[0]!
   let count = 1
@@ -75,6 +77,23 @@ test("the memory for a member's connection counts once, and only until the membe
   expect(watchBytes()).toBe(bytes)
   bench.advance(sessionMs + 60_000)
   expect(watchBytes()).toBe(0)
+})
+
+test('a group takes as much of the memory budget as without a grace period', () => {
+  const without = new Bench()
+  without.stable(1)
+  expect(stage().bench.machine.sizeBytes).toBe(without.machine.sizeBytes)
+})
+
+test('without room, a member that has moved to a new connection is not dropped for the close of its old one', () => {
+  const { bench, old, close, join, isOldMember } = stage()
+  close(1)
+  const request = { groupId: 'g', memberId: old, isNewMember: false, connectionId: 3, openedMs: bench.now.monotonicMs }
+  bench.apply(bench.machine.disconnected.onRequest(request, bench.now, () => false))
+  expect(bench.machine.disconnected.sizeBytes).toBe(0)
+  join(2)
+  bench.advance(sessionMs - 500)
+  expect(isOldMember()).toBe(true)
 })
 
 type Stage = ReturnType<typeof stage>
