@@ -1,13 +1,14 @@
 /** A cluster holds far more ACLs than one request may change. */
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Cluster } from '../../../src/client/engine/index.ts'
 import { maxRecordsPerRequest } from '../../../src/control-plane/controller/decision.ts'
 import { chunksOf } from '../../../src/foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
 import { startBroker } from '../../../src/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { range } from '../../support/clients/state-makers.ts'
-import { succeeds } from '../../support/in-process/rookery-in-process.ts'
+import { rookeryInProcess, succeeds } from '../../support/in-process/rookery-in-process.ts'
 import { creationOf, standardAuthorizer } from '../../support/security/acls.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -18,6 +19,7 @@ async function startCluster(topics: readonly string[] = []) {
   return { broker, on, acls: async () => JSON.parse(await succeeds('acls', 'list', '--json', ...on)) }
 }
 
+/** A blank and a host may follow a group's id. */
 async function startSource(groupIds: readonly string[]) {
   const source = await startCluster(['orders'])
   const client = await connect(source.broker.bootstrapServers, 60_000)
@@ -56,4 +58,26 @@ test('a reset removes over 10,000 ACLs', async () => {
   const { broker, acls } = await startSource(manyIds)
   await broker.reset()
   expect(await acls()).toEqual([])
+})
+
+test('one command deletes over 10,000 ACLs if each resource has many hosts', async () => {
+  const { on, acls } = await startSource(range(12_000).map((i) => `billing-${i % 200} 127.0.0.${Math.floor(i / 200)}`))
+  await succeeds('acls', 'delete', '--user', 'app', '--yes', ...on)
+  expect(await acls()).toEqual([])
+})
+
+test('a deletion that fails halfway says how many ACLs are gone', async () => {
+  const { broker, on, acls } = await startSource(manyIds)
+  const { forChange } = Cluster.prototype
+  const spy = vi.spyOn(Cluster.prototype, 'forChange').mockImplementation(function (this: Cluster) {
+    if (spy.mock.calls.length === 3) broker.faults.disconnect({ api: 'DeleteAcls' })
+    return forChange.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const failed = await rookeryInProcess('acls', 'delete', '--user', 'app', '--yes', ...on)
+  expect(failed).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('At least 200 of the 10001 ACLs were deleted'),
+  })
+  expect(await acls()).toHaveLength(manyIds.length - 200)
 })

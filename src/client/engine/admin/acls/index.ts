@@ -29,8 +29,12 @@ export async function createAcls(cluster: Cluster, acls: readonly Acl[]): Promis
   }
 }
 
-/** Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`. */
-export async function deleteAcls(cluster: Cluster, filters: readonly AclFilter[]): Promise<readonly Acl[]> {
+/** Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`. `onProgress` gets their number so far. */
+export async function deleteAcls(
+  cluster: Cluster,
+  filters: readonly AclFilter[],
+  onProgress?: (deletedCount: number) => void,
+): Promise<readonly Acl[]> {
   const all: Acl[] = []
   for (const part of requestPartsOf(filters, 'delete')) {
     const request = { filters: part.map(encodeFilter) }
@@ -39,6 +43,7 @@ export async function deleteAcls(cluster: Cluster, filters: readonly AclFilter[]
     for (const { errorCode, errorMessage } of [...filterResults, ...deleted])
       expectNoError('ACLs', errorCode, errorMessage)
     for (const acl of deleted) all.push(decodeAcl(acl))
+    onProgress?.(all.length)
   }
   return distinctSorted(all)
 }

@@ -13,20 +13,30 @@ import { maxChangesPerRequest, maxTextPerRequest } from '../../request-limits.ts
 /** A field that is left out matches every ACL. */
 export type AclFilter = { readonly [Field in keyof Acl]?: Acl[Field] | undefined }
 
+/**
+ * Kafka's controller compares each filter of a deletion with every ACL, and does nothing else meanwhile. With 10,000 filters,
+ * its brokers' heartbeats time out. Rookery's controller refuses the rest of a request that needs too many comparisons.
+ */
+const filtersPerRequest = 100
+
 /** A change that fits into one request stays in one, and in its order. */
 export function requestPartsOf<Item extends AclFilter>(items: readonly Item[], change: 'create' | 'delete'): Item[][] {
-  const parts = split(items)
+  // A filter without these fields has no place in the order above, so its request is divided only if it must be.
+  const canOrder = items.every(({ resourceType, permission }) => resourceType !== undefined && permission !== undefined)
+  const maxCount = change === 'delete' && canOrder ? filtersPerRequest : maxChangesPerRequest
+  const parts = split(items, maxCount)
   if (parts.length <= 1) return parts
   const byKind = Object.groupBy(items, ({ resourceType, permission }) =>
     resourceType === 'cluster' ? 'cluster' : (permission ?? 'deny'),
   )
   const { allow = [], deny = [], cluster = [] } = byKind
-  return (change === 'create' ? [deny, allow, cluster] : [allow, deny, cluster]).flatMap(split)
+  const others = (change === 'create' ? [deny, allow] : [allow, deny]).flatMap((kind) => split(kind, maxCount))
+  return [...others, ...split(cluster, maxChangesPerRequest)]
 }
 
-function split<Item extends AclFilter>(items: readonly Item[]): Item[][] {
+function split<Item extends AclFilter>(items: readonly Item[], maxCount: number): Item[][] {
   return chunksWithin<Item>(items, [
-    { max: maxChangesPerRequest, sizeOf: () => 1 },
+    { max: maxCount, sizeOf: () => 1 },
     { max: maxTextPerRequest, sizeOf: textLengthOf },
   ])
 }
