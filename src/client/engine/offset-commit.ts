@@ -1,8 +1,9 @@
-import { chunksOf, chunksWithin, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { chunksOf, chunksWithin, type TopicPartition } from '../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import type { Cluster } from './cluster.ts'
-import { expectNoError, RequestRefusedError } from './errors.ts'
+import { RequestRefusedError } from './errors.ts'
 import { maxTextPerRequest } from './request-limits.ts'
+import { expectOffsetsStored } from './stored-offsets.ts'
 import { noFence, type WriteFence } from './write-fence.ts'
 
 export interface Commit extends TopicPartition {
@@ -63,7 +64,7 @@ function joinedAfter(storedCount: number, groupId: string): false {
   throw new RequestRefusedError(`Offsets of group ${groupId}`, ErrorCode.UNKNOWN_MEMBER_ID, reason)
 }
 
-/** Like `commitOffsets`, but stores all offsets or none. After a partial shift, a second run would shift that part again. */
+/** Like `commitOffsets`, but never divides the commit. After a partial shift, a second run would shift that part again. */
 export async function commitShift(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<boolean> {
   try {
     return await commitTogether(cluster, groupId, commits, noFence)
@@ -91,12 +92,12 @@ async function commitTogether(
     const coordinator = await cluster.coordinatorOf(groupId)
     const mirrorFence = await fence(topics.map(({ name }) => name))
     const response = await coordinator.call(apis.OffsetCommit, { groupId, memberId: '', topics, mirrorFence })
-    for (const { name: topic, partitions } of response.topics) {
-      for (const { partitionIndex: partition, errorCode } of partitions) {
-        if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false
-        expectNoError(`Offset of group ${groupId} in ${partitionName({ topic, partition })}`, errorCode)
-      }
-    }
+    const results = response.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partitionIndex: partition, errorCode }) => ({ topic, partition, errorCode })),
+    )
+    const refused = results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+    if (refused?.errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false
+    expectOffsetsStored(groupId, results)
     return true
   })
 }

@@ -66,6 +66,23 @@ test('a shift is never divided, because a second run would shift the stored part
   expect(await committedIn(cluster)).toEqual(range(200).fill(0))
 })
 
+test('a shift that is denied for one topic names the topics that it has shifted', async () => {
+  const topics = ['orders', 'payments']
+  const { broker, cluster } = await start({ topics })
+  for (const topic of topics) await broker.produce(topic, { value: 'tea' })
+  await commitOffsets(
+    cluster,
+    'billing',
+    topics.map((topic) => ({ topic, partition: 0, offset: 1, metadata: '' })),
+  )
+  broker.faults.failNext({ api: 'OffsetCommit', topic: 'payments', error: 'TOPIC_AUTHORIZATION_FAILED' })
+  const shift = ['groups', 'reset-offsets', 'billing', '--shift-by=-1', '--execute', '-b', broker.bootstrapServers]
+  const { code, stderr } = await rookeryInProcess(...shift)
+  expect(await committedIn(cluster)).toEqual([0, 1])
+  expect(code).toBe(1)
+  expect(stderr).toMatch(/payments-0: .*New offsets were stored in orders \(TOPIC_AUTHORIZATION_FAILED/)
+})
+
 test('over 10,000 settings of topics are changed, and each request has its own fence', async () => {
   const topics = range(1000).map((i) => `orders-${i}`)
   const { cluster } = await start({ topics })

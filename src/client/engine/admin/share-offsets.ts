@@ -3,6 +3,7 @@ import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
+import { expectOffsetsStored } from '../stored-offsets.ts'
 import { noFence, type WriteFence } from '../write-fence.ts'
 
 /** A share group's progress in one partition. */
@@ -60,11 +61,10 @@ export async function alterShareOffsets(
     const answer = await coordinator.call(apis.AlterShareGroupOffsets, { groupId, topics, mirrorFence })
     if (answer.errorCode === ErrorCode.NON_EMPTY_GROUP) throw activeGroupError(groupId)
     expectNoError(`Group ${groupId}`, answer.errorCode, answer.errorMessage)
-    for (const { topicName, partitions } of answer.responses) {
-      for (const { partitionIndex, errorCode, errorMessage } of partitions) {
-        expectNoError(`Offset of group ${groupId} in ${topicName}-${partitionIndex}`, errorCode, errorMessage)
-      }
-    }
+    const results = answer.responses.flatMap(({ topicName: topic, partitions }) =>
+      partitions.map((result) => ({ ...result, topic, partition: result.partitionIndex })),
+    )
+    expectOffsetsStored(groupId, results)
   })
 }
 
