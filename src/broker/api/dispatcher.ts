@@ -221,7 +221,7 @@ export class Dispatcher implements RequestHandler {
         session.frames.verify(frame, frame.length - reader.remaining)
       if (session.frames.isInUse) header = { ...header, isChecked: true }
       request = decodeMessage(served.api.request, header.apiVersion, reader)
-      checkLongNames(request, reader)
+      checkLongNames(served.api.key, request, reader)
     } catch (error) {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
       throw error

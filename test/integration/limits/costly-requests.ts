@@ -7,7 +7,7 @@
 import type { ServedApi } from '../../../src/broker/api/api.ts'
 import { auditRules } from '../../../src/broker/api/audit/rules.ts'
 import { nodeApis } from '../../../src/broker/api/index.ts'
-import { alikeLength, longNameLength, maxAlikeNames } from '../../../src/broker/api/limits/long-names.ts'
+import { alikeLength, longNameLength, maxAlikeNamesOf } from '../../../src/broker/api/limits/long-names.ts'
 import { minResponseLimitBytes } from '../../../src/broker/api/limits/request-limits.ts'
 import { maxHashedLength } from '../../../src/foundation/base/json-key.ts'
 import type { KafkaClient } from '../../../src/foundation/network/index.ts'
@@ -38,7 +38,7 @@ interface Filling {
   readonly textBytes?: number
   /** The length of an element's strings together. By default each of them is as long as possible. */
   readonly elementLength?: number
-  readonly maxCount?: number
+  maxCountOf?(apiKey: number): number
   /** The list has this many elements, and its parent list is filled with distinct ones. */
   readonly innerCount?: number
   /** True if the element has a field that makes this filling differ from the others. */
@@ -85,7 +85,11 @@ const fillings: Readonly<Record<string, Filling>> = {
     elementLength: longNameLength,
     suits: isString,
   },
-  'the longest strings, as many as are allowed': { vary: alikeUpToTheEnd, maxCount: maxAlikeNames, suits: isString },
+  'the longest strings, as many as are allowed': {
+    vary: alikeUpToTheEnd,
+    maxCountOf: maxAlikeNamesOf,
+    suits: isString,
+  },
   'very long strings that differ near their beginning': {
     vary: (usual, field, index, length) =>
       isString(field) ? `${index}`.padStart(alikeLength, 'x').padEnd(length, 'x') : usual,
@@ -356,7 +360,7 @@ function frameOf(
   const excess = (isObject ? 1 + elementCountOf(first, true) : 0) - elementBytes / 8
   const byObjects = excess > 0 ? 65_000 / excess : Number.POSITIVE_INFINITY
   const byBytes = maxRequestBytes / elementBytes
-  return encode(Math.floor(Math.min(byElements, byText, byObjects, byBytes, filling.maxCount ?? byBytes)))
+  return encode(Math.floor(Math.min(byElements, byText, byObjects, byBytes, filling.maxCountOf?.(api.key) ?? byBytes)))
 }
 
 /** The elements of all lists in a value. With `onlyObjects`, numbers are left out. */

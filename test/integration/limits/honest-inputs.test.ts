@@ -81,7 +81,7 @@ test('100,000 groups are listed and described', { tags: ['long'], timeout: 600_0
 })
 
 test('groups with very long ids, which one client has stored, do not keep an operator from listing all', async () => {
-  const ids = range(300).map((i) => `${i}`.padEnd(16_001, 'x'))
+  const ids = range(300).map((i) => `${i}`.padStart(16_001, 'x'))
   await makeMany(ids.length, 10, (i) => commit(client, ids[i]!, 1))
   const args = ['groups', 'list', '--json', '-b', node.process.bootstrapServers]
   const { exitCode, stdout, stderr } = await runProgram(process.execPath, [...node.command, ...args])

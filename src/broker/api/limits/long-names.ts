@@ -7,7 +7,7 @@
  *
  * A comparison ends at the first difference. So names that differ near their beginning cost far less, and have a higher limit.
  */
-import { MalformedRequestError, type Reader } from '../../../foundation/protocol/index.ts'
+import { apis, MalformedRequestError, type Reader } from '../../../foundation/protocol/index.ts'
 
 /** The names of one element count together, because a key may join them. This is below V8's bound to leave room for a prefix. */
 export const longNameLength = 16_000
@@ -16,18 +16,35 @@ const maxLongNames = 2000
 export const alikeLength = 200
 /** The most costly request with this many takes over a second. Rookery's own commands name fewer groups or ids in a request. */
 export const maxAlikeNames = 256
+/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. They need half as many comparisons. */
+const groupLookups: ReadonlySet<number> = new Set(
+  [
+    apis.FindCoordinator,
+    apis.DescribeGroups,
+    apis.ConsumerGroupDescribe,
+    apis.ShareGroupDescribe,
+    apis.OffsetFetch,
+    apis.DescribeShareGroupOffsets,
+  ].map(({ key }) => key),
+)
+const maxAlikeInGroupLookups = 500
 
 /** These fields never become keys, and an application may really have many long ones. */
 const valueFields: ReadonlySet<string> = new Set(['value', 'committedMetadata', 'lastState', 'reason'])
 
 /** Throws `MalformedRequestError` if the request that `reader` has read is beyond a limit. */
-export function checkLongNames(request: object, { textBytes }: Pick<Reader, 'textBytes'>): void {
+export function checkLongNames(apiKey: number, request: object, { textBytes }: Pick<Reader, 'textBytes'>): void {
   if (textBytes <= maxAlikeNames * longNameLength) return
   const elements: string[][] = []
   collectLongElements(request, elements)
   if (elements.length > maxLongNames) throw new MalformedRequestError(excessText(maxLongNames))
-  if (elements.length > maxAlikeNames && alikePairCountOf(elements.flat()) > maxAlikeNames ** 2)
-    throw new MalformedRequestError(`${excessText(maxAlikeNames)} and begin alike`)
+  const maxAlike = maxAlikeNamesOf(apiKey)
+  if (elements.length > maxAlike && alikePairCountOf(elements.flat()) > pairCountOf(maxAlike))
+    throw new MalformedRequestError(`${excessText(maxAlike)}, and too many share their first ${alikeLength} characters`)
+}
+
+export function maxAlikeNamesOf(apiKey: number): number {
+  return groupLookups.has(apiKey) ? maxAlikeInGroupLookups : maxAlikeNames
 }
 
 function excessText(limit: number): string {
@@ -50,9 +67,13 @@ function collectLongElements(part: unknown, found: string[][]): void {
   if (names.reduce((sum, { length }) => sum + length, 0) > longNameLength) found.push(names)
 }
 
-/** Counts pairs, because four sets of 128 names that begin alike take as many comparisons as one set of 256. */
+/** Counts pairs, because four sets of 128 names that begin alike take about as many comparisons as one set of 256. */
 function alikePairCountOf(names: readonly string[]): number {
   const longer = names.filter(({ length }) => length > alikeLength)
   const sets = Map.groupBy(longer, (name) => name.slice(0, alikeLength))
-  return [...sets.values()].reduce((sum, { length }) => sum + length ** 2, 0)
+  return [...sets.values()].reduce((sum, { length }) => sum + pairCountOf(length), 0)
+}
+
+function pairCountOf(nameCount: number): number {
+  return (nameCount * (nameCount - 1)) / 2
 }

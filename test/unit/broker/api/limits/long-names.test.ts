@@ -1,10 +1,14 @@
 import { expect, test } from 'vitest'
 import { checkLongNames } from '../../../../../src/broker/api/limits/long-names.ts'
 import { idsPerRequest, maxTextPerRequest } from '../../../../../src/client/engine/request-limits.ts'
+import { apis } from '../../../../../src/foundation/protocol/index.ts'
 
 const many = <T>(length: number, element: T) => Array.from({ length }, () => element)
 const text = (length: number) => 'x'.repeat(length)
-const check = (request: object) => () => checkLongNames(request, { textBytes: 100_000_000 })
+const check =
+  (request: object, apiKey: number = apis.DeleteGroups.key) =>
+  () =>
+    checkLongNames(apiKey, request, { textBytes: 100_000_000 })
 const refusal = 'more than 256 elements whose names have over 16000 characters'
 
 test('a request may have 256 very long names, and any number of shorter ones', () => {
@@ -18,6 +22,15 @@ test('a request may have 2,000 very long names that differ near their beginning'
   expect(check({ groups: numbered(2000) })).not.toThrow()
   expect(check({ creations: numbered(2000).map((resourceName) => ({ host: '*', resourceName })) })).not.toThrow()
   expect(check({ groups: numbered(2001) })).toThrow('more than 2000 elements whose names have over 16000 characters')
+})
+
+test('names that differ near their beginning do not count towards the 256', () => {
+  expect(check({ groups: [...many(256, text(20_000)), ...numbered(100)] })).not.toThrow()
+})
+
+test('a request that only looks groups up may have 500 names that begin alike', () => {
+  expect(check({ groups: many(500, text(20_000)) }, apis.DescribeGroups.key)).not.toThrow()
+  expect(check({ groups: many(501, text(20_000)) }, apis.DescribeGroups.key)).toThrow('more than 500 elements')
 })
 
 test('several sets of names that begin alike may together cost as much as one set of 256', () => {
