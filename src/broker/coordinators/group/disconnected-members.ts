@@ -92,7 +92,7 @@ export class DisconnectedMembers {
     return isHandingOver ? Math.min(intervalMs, handOverIntervalMs) : intervalMs
   }
 
-  /** To be called after the group has decided on the request. Without room, the sender keeps its whole session. */
+  /** To be called after the group has decided on the request. Without room, the sender is not watched, so it is not dropped early. */
   onRequest(request: MemberRequest, now: Now, hasRoom: () => boolean): Effects {
     const effects = new Effects(now)
     const { groupId, memberId, connectionId } = request

@@ -30,8 +30,8 @@ interface WatchedConnection {
 }
 
 /**
- * The heap for all watched members, which is enough for about 6,000. It is not taken from the memory budget, because a node
- * would then refuse groups that it holds without a grace period.
+ * The heap for the watched members of one data thread, which is enough for about 6,000. It is not taken from the memory budget,
+ * because a node would then refuse groups that fit when `group.disconnected.member.grace.ms` is off.
  */
 const maxWatchBytes = 8 * 1024 * 1024
 
