@@ -1,9 +1,10 @@
 import { isIP } from 'node:net'
-import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
-import { type Cluster, maxChangesPerRequest } from '../../client/engine/index.ts'
+import { type AclFilter, createAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
+import { maxChangesPerRequest } from '../../client/engine/index.ts'
 import { counted, dashed } from '../../foundation/base/index.ts'
 import { type Acl, aclPatternOf, aclPrincipalOf } from '../../foundation/protocol/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
+import { deleteOrNoteProgress } from '../acls/delete-or-note-progress.ts'
 import { grantLines, noteSchedulesOfAcls } from '../acls/schedule-grants.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
@@ -76,37 +77,13 @@ export async function remove(options: AclOptions): Promise<void> {
     }
     if (!options.yes && !(await confirmed(`${aclTable(found)}Delete ${counted(found.length, 'ACL')}?`))) return
     // A broker refuses filters that match more ACLs than one request may change.
-    const deleted = await deleteOrNoteProgress(
-      cluster,
-      found.length > maxChangesPerRequest ? found : filters,
-      found.length,
-    )
+    const deleted = await deleteOrNoteProgress(cluster, found.length > maxChangesPerRequest ? found : filters)
     await show(options, deleted, () => `${aclTable(deleted)}${counted(deleted.length, 'ACL')} deleted\n`)
     await noteSchedulesOfAcls(
       cluster,
       deleted.filter(({ permission }) => permission === 'allow'),
     )
   })
-}
-
-/** A large deletion takes several requests, so an error alone would hide that some ACLs are gone. */
-async function deleteOrNoteProgress(
-  cluster: Cluster,
-  filters: readonly AclFilter[],
-  matchCount: number,
-): Promise<readonly Acl[]> {
-  let deletedCount = 0
-  try {
-    return await deleteAcls(cluster, filters, (count) => {
-      deletedCount = count
-    })
-  } catch (error) {
-    if (deletedCount > 0)
-      note(
-        `rookery: At least ${deletedCount} of the ${matchCount} ACLs were deleted. Run the command again for the rest`,
-      )
-    throw error
-  }
 }
 
 const resourceFlags = '--topic, --group, --transactional-id or --cluster'

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
-import { createAcls, deleteAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
+import { createAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
 import type { Cluster } from '../../client/engine/index.ts'
 import type { Acl } from '../../foundation/protocol/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
+import { deleteOrNoteProgress } from '../acls/delete-or-note-progress.ts'
 import { UsageError } from '../exit.ts'
 import { confirmed } from '../terminal/output.ts'
 import { exactlyOne, printLines, repeated, required, type ToolOptions, toolCommand, withToolCluster } from './tool.ts'
@@ -139,7 +140,7 @@ async function remove(cluster: Cluster, { resource, acls }: Change, { force }: O
     const which = acls.length === 0 ? ' all ACLs ' : `\n${entriesText(acls)}`
     if (!(await confirmed(`Remove${which}from ${resourceText(resource)}?`))) return
   }
-  await deleteAcls(cluster, acls.length === 0 ? [resource] : acls)
+  await deleteOrNoteProgress(cluster, acls.length === 0 ? [resource] : acls)
 }
 
 async function list(cluster: Cluster, resources: readonly Resource[], options: Options): Promise<void> {

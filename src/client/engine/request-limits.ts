@@ -6,5 +6,5 @@ export const maxChangesPerRequest = 10_000
 /** The characters in the fields that can be long. This is far below a node's limit on strings, and holds under 200 very long names. */
 export const maxTextPerRequest = 3_000_000
 
-/** The groups or transactional ids that one request asks about. A node serves this many however long they are, and in a short time. */
+/** The groups or transactional ids that one request asks about. This is below a node's limits on very long names. */
 export const idsPerRequest = 200

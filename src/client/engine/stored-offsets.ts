@@ -7,8 +7,6 @@ interface OffsetResult extends TopicPartition {
   readonly errorMessage?: string | null
 }
 
-const maxNamedTopics = 20
-
 /**
  * Throws `RequestRefusedError` for the first offset that a coordinator has refused.
  *
@@ -23,6 +21,5 @@ export function expectOffsetsStored(groupId: string, results: readonly OffsetRes
   const topics = [...new Set(results.filter((each) => each.errorCode === ErrorCode.NONE).map(({ topic }) => topic))]
   if (topics.length === 0) throw new RequestRefusedError(what, errorCode, errorMessage)
   const reason = (errorMessage || errorByCode(errorCode)?.message || 'Refused').replace(/\.$/, '')
-  const where = topics.length > maxNamedTopics ? `${topics.length} topics` : listText(topics)
-  throw new RequestRefusedError(what, errorCode, `${reason}. New offsets were stored in ${where}`)
+  throw new RequestRefusedError(what, errorCode, `${reason}. New offsets were stored in ${listText(topics)}`)
 }

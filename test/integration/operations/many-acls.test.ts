@@ -66,18 +66,26 @@ test('one command deletes over 10,000 ACLs if each resource has many hosts', asy
   expect(await acls()).toEqual([])
 })
 
-test('a deletion that fails halfway says how many ACLs are gone', async () => {
-  const { broker, on, acls } = await startSource(manyIds)
+const hosts = range(250).map((i) => `127.0.0.${i}`)
+const forHosts = `--group billing --operation Read ${hosts.map((host) => `--allow-host ${host}`).join(' ')}`
+
+test.each([
+  ['acls delete', '--user app --yes', manyIds],
+  ['kafka-acls --remove', `--allow-principal User:app --force ${forHosts}`, hosts.map((host) => `billing ${host}`)],
+])('if %s fails halfway, it says how many ACLs are gone', async (command, flags, groupIds) => {
+  const { broker, acls } = await startSource(groupIds)
   const { forChange } = Cluster.prototype
   const spy = vi.spyOn(Cluster.prototype, 'forChange').mockImplementation(function (this: Cluster) {
     if (spy.mock.calls.length === 3) broker.faults.disconnect({ api: 'DeleteAcls' })
     return forChange.call(this)
   })
   onTestFinished(() => spy.mockRestore())
-  const failed = await rookeryInProcess('acls', 'delete', '--user', 'app', '--yes', ...on)
+  const failed = await rookeryInProcess(
+    ...`${command} ${flags} --bootstrap-server ${broker.bootstrapServers}`.split(' '),
+  )
   expect(failed).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('At least 200 of the 10001 ACLs were deleted'),
+    stderr: expect.stringContaining('Deleted at least 200 ACLs'),
   })
-  expect(await acls()).toHaveLength(manyIds.length - 200)
+  expect(await acls()).toHaveLength(groupIds.length - 200)
 })

@@ -29,7 +29,10 @@ export async function createAcls(cluster: Cluster, acls: readonly Acl[]): Promis
   }
 }
 
-/** Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`. `onProgress` gets their number so far. */
+/**
+ * Returns the ACLs that were deleted, sorted. Throws `RequestRefusedError`.
+ * After each request, `onProgress` gets the number of ACLs that have been deleted so far.
+ */
 export async function deleteAcls(
   cluster: Cluster,
   filters: readonly AclFilter[],

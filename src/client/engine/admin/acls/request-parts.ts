@@ -19,9 +19,10 @@ export type AclFilter = { readonly [Field in keyof Acl]?: Acl[Field] | undefined
  */
 const filtersPerRequest = 100
 
-/** A change that fits into one request stays in one, and in its order. */
+/** A change that is not divided keeps its order. */
 export function requestPartsOf<Item extends AclFilter>(items: readonly Item[], change: 'create' | 'delete'): Item[][] {
-  // A filter without these fields has no place in the order above, so its request is divided only if it must be.
+  // A filter for any resource type or permission may match denials, or the caller's own ACLs on the cluster.
+  // No order of requests is safe then, so such filters stay together as far as a broker allows.
   const canOrder = items.every(({ resourceType, permission }) => resourceType !== undefined && permission !== undefined)
   const maxCount = change === 'delete' && canOrder ? filtersPerRequest : maxChangesPerRequest
   const parts = split(items, maxCount)
