@@ -3,8 +3,11 @@ interface Fix {
   readonly edits: readonly { readonly file: string; readonly text: string; readonly without: string }[]
   /** The titles of the inputs that must each fail without the fix. */
   readonly inputs: readonly string[]
-  /** In the message of each failure. */
-  readonly failure: RegExp
+  /**
+   * In the message of each failure. 'slower' is for a fault that stalls only some machines: processors differ fourfold in how
+   * fast they compare long strings. The longest turn is then compared with that of a node that has the fix.
+   */
+  readonly failure: RegExp | 'slower'
 }
 
 const outOfHeap = /heap (limit|out of memory)/
@@ -78,7 +81,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
       { file: 'src/broker/api/limits/long-names.ts', text: 'maxAlikeNames = 256', without: 'maxAlikeNames = 1e9' },
     ],
     inputs: ['IncrementalAlterConfigs resources: the longest strings in ASCII'],
-    failure: /A turn took/,
+    failure: 'slower',
   },
   'long-keys': {
     edits: [
@@ -89,7 +92,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
       },
     ],
     inputs: ['console users: stored ACLs with very long principals'],
-    failure: /A turn took/,
+    failure: 'slower',
   },
   'values-of-a-body': {
     edits: [
