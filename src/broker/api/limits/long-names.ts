@@ -16,7 +16,7 @@ const maxLongNames = 2000
 export const alikeLength = 200
 /** The most costly request with this many takes over a second. Rookery's own commands name fewer groups or ids in a request. */
 export const maxAlikeNames = 256
-/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. They need half as many comparisons. */
+/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. They cost about half as much. */
 const groupLookups: ReadonlySet<number> = new Set(
   [
     apis.FindCoordinator,
@@ -60,7 +60,8 @@ function collectLongElements(part: unknown, found: string[][]): void {
     return
   }
   const names: string[] = []
-  for (const [field, value] of Object.entries(part)) {
+  for (const field in part) {
+    const value = (part as Record<string, unknown>)[field]
     if (typeof value !== 'string') collectLongElements(value, found)
     else if (!valueFields.has(field)) names.push(value)
   }
