@@ -32,6 +32,11 @@ describe('simulated Raft cores', () => {
     expect(total((result) => result.wipes)).toBeGreaterThan(seeds.length / 10)
   })
 
+  // A voter is added and removed, and restarts before it has stored that either is committed. The leader's disk is then lost.
+  test('elect a removed voter whose log is the longest', () => {
+    expect(run(1_798_997_041_619).committed).toBeGreaterThan(52)
+  })
+
   test('do the same again for the same seed', () => {
     for (const seed of [3, 5, 8]) expect(run(seed)).toEqual(run(seed))
     expect(run(3).traceHash).not.toBe(run(4).traceHash)

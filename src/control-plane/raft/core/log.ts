@@ -89,10 +89,10 @@ export class RaftLog {
     return this.#memberships.at(-1)!.index
   }
 
-  /** Membership as of the commit index. */
-  get committedMembership(): Membership {
-    const known = this.#memberships.findLast(({ index }) => index <= this.#commitIndex)
-    return (known ?? this.#memberships[0]!).membership
+  /** The membership as of the commit index, and all later ones. */
+  get membershipsSinceCommit(): Membership[] {
+    const committed = this.#memberships.findLastIndex(({ index }) => index <= this.#commitIndex)
+    return this.#memberships.slice(Math.max(0, committed)).map(({ membership }) => membership)
   }
 
   /** True if a 'config' entry has followed the snapshot, so a new follower can learn the membership from the log. */

@@ -188,9 +188,12 @@ export class RaftCore {
   /**
    * A voter whose removal is uncommitted may still campaign: it may be the only one whose log is long enough (thesis
    * §4.2.2). Its own vote isn't counted.
+   *
+   * The commit index is not synced, so after a restart it may lie before the entry that added this node. The committed
+   * membership and the latest one then both lack the node, while other voters still need its vote.
    */
   get #mayCampaign(): boolean {
-    return this.hasVote || hasVoter(this.#log.committedMembership, this.id, this.directoryId)
+    return this.hasVote || this.#log.membershipsSinceCommit.some((each) => hasVoter(each, this.id, this.directoryId))
   }
 
   /** Null unless a leadership transfer is in progress. */
@@ -279,8 +282,8 @@ export class RaftCore {
 
   /**
    * Starts an election now, as if the timeout had passed. A quorum of one is its own majority: it asks nobody and leads
-   * as soon as its vote is durable. No effect on a leader, or on a node outside both the latest and the committed
-   * membership.
+   * as soon as its vote is durable. No effect on a leader, or on a node that is in no membership from the committed one
+   * on.
    */
   campaign(): void {
     if (this.#role === 'leader' || !this.#mayCampaign) return

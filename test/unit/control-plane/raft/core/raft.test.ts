@@ -762,8 +762,28 @@ test('a leader stops streaming to a follower that the transport cannot reach', (
 
 test('a membership is committed as soon as its own entry is', () => {
   const entries: Entry[] = [{ ...entry(1, 1), type: 'config', data: encodeMembership(membershipOf(2)) }]
-  expect([0, 1].map((commit) => new Host({ entries, commit }).log.committedMembership.voters.length)).toEqual([3, 2])
+  expect([0, 1].map((commit) => new Host({ entries, commit }).log.membershipsSinceCommit[0]!.voters.length)).toEqual([
+    3, 2,
+  ])
 })
+
+test.each([
+  [1, 'preCandidate'],
+  [2, 'preCandidate'],
+  [3, 'follower'],
+])(
+  'a node that entry 2 adds and entry 3 removes campaigns until entry 3 is committed (commit index %i)',
+  (commit, role) => {
+    const all = membershipOf(3)
+    const others = { voters: all.voters.filter((voter) => voter.id !== id(1)) }
+    const entries = [others, all, others].map(
+      (membership, i): Entry => ({ ...entry(i + 1, 1), type: 'config', data: encodeMembership(membership) }),
+    )
+    const { core } = new Host({ entries, commit })
+    core.campaign()
+    expect(core.role).toBe(role)
+  },
+)
 
 test('a follower counts as caught up from the tick in which it acknowledges the last entry', () => {
   const host = new Host().lead()
