@@ -1,3 +1,4 @@
+import { clockToleranceMs } from '../../../src/foundation/platform/index.ts'
 import type { KafkaRecord } from '../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 
@@ -14,6 +15,15 @@ function dueMsOf(record: KafkaRecord): number {
   const at = textOf(record, 'deliver-at')
   if (at === undefined) return record.timestamp + Number(textOf(record, 'deliver-after'))
   return at.endsWith('Z') ? Date.parse(at) : Number(at)
+}
+
+/**
+ * The earliest time at which a record may be delivered. If it was appended under a clock that was over a minute ahead, the
+ * broker counts a delay or a repeat again from a moment that the log does not show. A time that a client has stated always holds.
+ */
+function earliestMsOf(record: KafkaRecord, deliveredMs: number): number {
+  const isComputed = isByBroker(record) || textOf(record, 'deliver-at') === undefined
+  return isComputed && record.timestamp > deliveredMs + clockToleranceMs ? 0 : dueMsOf(record)
 }
 
 /**
@@ -60,7 +70,7 @@ export class Replay {
       throw new PropertyViolation('exactly once', message)
     }
     const value = String(pending.value)
-    this.#expected.set(value, [...(this.#expected.get(value) ?? []), dueMsOf(pending)])
+    this.#expected.set(value, [...(this.#expected.get(value) ?? []), earliestMsOf(pending, successor.timestamp)])
     this.counts.deliveries++
     if (successor.value !== null) this.counts.repeats++
   }
