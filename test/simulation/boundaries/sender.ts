@@ -127,10 +127,12 @@ export class Sender {
           await this.#shuffled(Object.values(conversations))[0]!(talk)
           await talk.ask(api.name as keyof typeof apis, {}, min + random.int(max - min + 1))
         },
-        vary: (topicPartition, usual, boundaries) =>
-          topicPartition.includes(` ${api.name} `) && random.int(5) === 0
-            ? (this.#shuffled(boundaries())[0] ?? usual)
-            : usual,
+        vary: (path, usual, boundaries) => {
+          const isVaried = path.includes(` ${api.name} `) && random.int(5) === 0
+          const value = isVaried ? (this.#shuffled(boundaries())[0] ?? usual) : usual
+          // A marker with a later epoch rightly fences the node's coordinator, which then cannot end that producer's transaction.
+          return / WriteTxnMarkers .*coordinatorEpoch$/.test(path) ? Math.min(Number(value), 0) : value
+        },
       }))
   }
 
