@@ -34,17 +34,20 @@ async function startSource(groupIds: readonly string[]) {
 
 const manyIds = range(maxRecordsPerRequest + 1).map((i) => `billing-${i}`)
 
-test.each([
-  ['over 10,000 ACLs', manyIds],
-  ['hundreds of ACLs with very long names', range(300).map((i) => `${i}`.padEnd(16_001, 'x'))],
-])('a restore brings back %s', async (_, groupIds) => {
+async function expectRestored(groupIds: readonly string[]) {
   await using folder = await temporaryFolder()
   const [source, target] = [await startSource(groupIds), await startCluster()]
   const backup = join(folder.path, 'backup')
   await succeeds('backup', '--to', backup, ...source.on)
   await succeeds('restore', '--from', backup, ...target.on)
   expect(await target.acls()).toEqual(await source.acls())
-})
+}
+
+test('a restore brings back over 10,000 ACLs', () => expectRestored(manyIds))
+
+test('a restore brings back hundreds of ACLs with very long names', { tags: 'long' }, () =>
+  expectRestored(range(300).map((i) => `${i}`.padStart(16_001, 'x'))),
+)
 
 test('a mirror copies over 10,000 ACLs, and one command deletes them', async () => {
   const [source, target] = [await startSource(manyIds), await startCluster()]
@@ -54,13 +57,13 @@ test('a mirror copies over 10,000 ACLs, and one command deletes them', async () 
   expect(await target.acls()).toEqual([])
 })
 
-test('a reset removes over 10,000 ACLs', async () => {
+test('a reset removes over 10,000 ACLs', { tags: 'long' }, async () => {
   const { broker, acls } = await startSource(manyIds)
   await broker.reset()
   expect(await acls()).toEqual([])
 })
 
-test('one command deletes over 10,000 ACLs if each resource has many hosts', async () => {
+test('one command deletes over 10,000 ACLs if each resource has many hosts', { tags: 'long' }, async () => {
   const { on, acls } = await startSource(range(12_000).map((i) => `billing-${i % 200} 127.0.0.${Math.floor(i / 200)}`))
   await succeeds('acls', 'delete', '--user', 'app', '--yes', ...on)
   expect(await acls()).toEqual([])
