@@ -19,11 +19,12 @@ function dueMsOf(record: KafkaRecord): number {
 
 /**
  * The earliest time at which a record may be delivered. If it was appended under a clock that was over a minute ahead, the
- * broker counts a delay or a repeat again from a moment that the log does not show. A time that a client has stated always holds.
+ * broker counts a delay or a repeat again from a moment that the log does not show. That moment lies before the delivery, so
+ * less than a minute of the difference may be left by then. A stated time without a repeat always holds.
  */
 function earliestMsOf(record: KafkaRecord, deliveredMs: number): number {
-  const isComputed = isByBroker(record) || textOf(record, 'deliver-at') === undefined
-  return isComputed && record.timestamp > deliveredMs + clockToleranceMs ? 0 : dueMsOf(record)
+  const isComputed = textOf(record, 'repeat') !== undefined || textOf(record, 'deliver-at') === undefined
+  return isComputed && record.timestamp > deliveredMs + clockToleranceMs / 2 ? 0 : dueMsOf(record)
 }
 
 /**
