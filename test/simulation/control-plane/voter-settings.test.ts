@@ -66,3 +66,32 @@ test('nodes with controller.quorum.voters restart after a dead voter was removed
   expect(warningsOf(cluster)).toContainEqual(expect.stringContaining('controller.quorum.voters is out of date'))
   expect(await cluster.produce('orders')).toBe(1)
 })
+
+test('a voter that was removed while it was down finds the quorum after all its voters were replaced', async () => {
+  const cluster = await HandRunCluster.start({ brokerIds: [1, 2, 3, 4], voterIds: [1, 2, 3] })
+  const { simulation } = cluster
+  await cluster.stop([4])
+  await cluster.serve([4], ['process.roles=broker,controller', 'listeners=PLAINTEXT://n4:9092,CONTROLLER://n4:9093'])
+  const { admin } = cluster.partsOf(4)!.coordination
+  const { voters, observers } = await simulation.run(admin.describeQuorum(limit))
+  const keyOf = (id: number) => ({
+    id: id as BrokerId,
+    directoryId: [...voters, ...observers].find((each) => each.id === id)!.directoryId,
+  })
+  const change = async (result: Promise<unknown>) => {
+    expect(await simulation.run(result)).toEqual({ ok: true })
+    await simulation.runFor(3000)
+  }
+  await cluster.stop([3])
+  await change(admin.removeVoter(keyOf(3), limit))
+  await change(admin.addVoter({ ...keyOf(4), endpoint: 'n4:9093' }, limit))
+  for (const id of [1, 2]) await change(admin.removeVoter(keyOf(id), limit))
+  await cluster.stop([1, 2])
+
+  await cluster.serve([3], ['controller.quorum.bootstrap.servers=n4:9093'])
+  const quorum = await simulation.run(admin.describeQuorum(limit))
+  expect([quorum.voters.map(({ id }) => id), quorum.observers.map(({ id }) => id)]).toEqual([
+    [4],
+    expect.arrayContaining([3]),
+  ])
+})

@@ -359,6 +359,7 @@ export class Simulator {
   }
 
   #finish(node: SimulatedNode, ready: Ready): void {
+    // A new commit index alone is dropped. That is harsher than the real storage, which writes it with the next entries.
     if (ready.mustSync || ready.snapshotChunks.length > 0) this.#write(node, ready)
     node.writing = undefined
     if (!this.#sendsFirst(ready)) this.#sendAll(node, ready)

@@ -189,8 +189,8 @@ export class RaftCore {
    * A voter whose removal is uncommitted may still campaign: it may be the only one whose log is long enough (thesis
    * §4.2.2). Its own vote isn't counted.
    *
-   * The commit index is not synced, so after a restart it may lie before the entry that added this node. The committed
-   * membership and the latest one then both lack the node, while other voters still need its vote.
+   * The core does not rely on a stored commit index, so after a restart that index may lie before the entry that added
+   * this node. The committed membership and the latest one then both lack the node, while other voters still need its vote.
    */
   get #mayCampaign(): boolean {
     return this.hasVote || this.#log.membershipsSinceCommit.some((each) => hasVoter(each, this.id, this.directoryId))
@@ -265,13 +265,14 @@ export class RaftCore {
       this.#resetElectionTimer()
     }
     if (this.#leaderId !== null || this.#ticks % (2 * this.#config.heartbeatTicks) !== 0) return
-    const asked = new Set(this.#contacts)
-    for (const { id } of this.membership.voters) asked.add(id)
-    asked.delete(this.id)
-    for (const id of asked) this.#send(id, { type: 'follow', lastIndex: this.#log.lastIndex })
+    this.#askForLog(new Set([...this.#contacts, ...this.membership.voters.map(({ id }) => id)]))
   }
 
-  /** Nodes that a node without a vote asks for the log, besides the voters that it knows of. */
+  #askForLog(nodes: Iterable<NodeId>): void {
+    for (const id of nodes) if (id !== this.id) this.#send(id, { type: 'follow', lastIndex: this.#log.lastIndex })
+  }
+
+  /** Nodes that a node without a leader asks for the log, besides the voters that it knows of. */
   setContacts(contacts: readonly NodeId[]): void {
     this.#contacts = contacts
   }
@@ -287,6 +288,8 @@ export class RaftCore {
    */
   campaign(): void {
     if (this.#role === 'leader' || !this.#mayCampaign) return
+    // The last pre-vote had no result. All voters in this node's log may have been replaced while the node was down.
+    if (this.#role === 'preCandidate') this.#askForLog(this.#contacts.filter((id) => !this.#isVoterId(id)))
     this.#role = 'preCandidate'
     this.#leaderId = null
     if (this.#quickCampaignsLeft > 0) this.#quickCampaignsLeft--
@@ -368,7 +371,7 @@ export class RaftCore {
     for (const voter of this.membership.voters) {
       this.#followers.add(voter.id, voter.directoryId, nextIndex)
     }
-    this.#followers.get(this.id)?.maybeUpdate(this.#log.stableIndex)
+    this.#followers.ofVoter(this)?.maybeUpdate(this.#log.stableIndex)
     this.#uncommittedBytes = 0
     for (let index = this.#log.commitIndex + 1; index < nextIndex; index++) {
       this.#uncommittedBytes += this.#log.entries(index as LogIndex, index as LogIndex, 0)[0]!.data.length
@@ -922,7 +925,7 @@ export class RaftCore {
     if (done.lastEntry !== undefined) this.#log.stableTo(done.lastEntry.index, done.lastEntry.term)
     if (done.handedOutIndex > this.#log.appliedIndex) this.#log.appliedTo(done.handedOutIndex)
     if (this.#role === 'leader') {
-      if (this.#followers.get(this.id)?.maybeUpdate(this.#log.stableIndex)) this.#maybeCommit()
+      if (this.#followers.ofVoter(this)?.maybeUpdate(this.#log.stableIndex)) this.#maybeCommit()
       // Wait until the removal is applied, so that its caller gets the result.
       if (!this.hasVote && this.#log.appliedIndex >= this.#log.membershipIndex) this.#stepAside()
     } else if (this.#role === 'candidate' && done.hardState.term === this.#term) {

@@ -134,7 +134,7 @@ export type Message =
   | SnapshotChunkAnswerMessage
   /** Leadership transfer: tells a caught-up voter to campaign at once, without a pre-vote. */
   | (Envelope & { readonly type: 'timeoutNow'; readonly lastIndex: LogIndex; readonly lastTerm: Term })
-  /** Request for the log, sent by an observer without a leader to all its contacts. The term is ignored. */
+  /** Request for the log, sent by a node without a leader to its contacts. The term is ignored. */
   | (Envelope & { readonly type: 'follow'; readonly lastIndex: LogIndex })
   /** Names the leader, in reply to 'follow' or to a non-voter's vote request. The term is ignored. */
   | (Envelope & { readonly type: 'leaderHint'; readonly leader: Voter })

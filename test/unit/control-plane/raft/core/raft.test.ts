@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/control-plane/raft/index.ts'
 import { type Uuid, zeroUuid } from '../../../../../src/foundation/base/index.ts'
 import { Prng } from '../../../../simulation/platform/prng.ts'
-import { at, chunkOf, config, entry, Host, id, membershipOf, term } from './host.ts'
+import { at, chunkOf, config, entry, Host, id, membershipOf, receiversOf, term } from './host.ts'
 
 describe('a candidate', () => {
   test('gives up the campaign when a higher term comes between pre-vote and vote', () => {
@@ -784,6 +784,29 @@ test.each([
     expect(core.role).toBe(role)
   },
 )
+
+test('a voter whose pre-vote goes unanswered asks those of its contacts for the log that are no voters', () => {
+  const host = new Host()
+  host.core.setContacts([1, 2, 4].map(id))
+  host.core.campaign()
+  expect(receiversOf(host.settle(), 'follow')).toEqual([])
+  host.core.campaign()
+  expect(receiversOf(host.settle(), 'follow')).toEqual([4])
+})
+
+test('a leader does not count its own log for a voter that has its id and another disk', () => {
+  const others = membershipOf(3).voters.slice(1)
+  const entries = [others, [{ id: id(1), directoryId: 'other' as Uuid }, ...others]].map(
+    (voters, i): Entry => ({ ...entry(i + 1, 1), type: 'config', data: encodeMembership({ voters }) }),
+  )
+  const host = new Host({ entries }).lead()
+  host.acknowledge(2, 3)
+  host.settle()
+  expect(host.core.commitIndex).toBe(0)
+  host.acknowledge(3, 3)
+  host.settle()
+  expect(host.core.commitIndex).toBe(3)
+})
 
 test('a follower counts as caught up from the tick in which it acknowledges the last entry', () => {
   const host = new Host().lead()
