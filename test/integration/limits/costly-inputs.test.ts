@@ -29,6 +29,11 @@ test('the APIs with the largest answers take the longest repetition of a thing t
   expect(await faultsOf(inputs)).toEqual([])
 })
 
+test('the filters of ListGroups are not prepared again for each partition of __consumer_offsets', async () => {
+  const inputs = costlyInputsNamed(['ListGroups: very long filters that begin alike only in lower case'])
+  expect(await faultsOf(inputs, { config: { 'offsets.topic.num.partitions': 50 } })).toEqual([])
+})
+
 test('every API whose request has a list has costly requests', () => {
   const covered = new Set(costlyRequests().map(({ title }) => title.split(' ')[0]))
   const uncovered = nodeApis.filter(({ api }) => !covered.has(api.name))

@@ -167,6 +167,15 @@ export function otherCostlyRequests(): CostlyInput[] {
     together('ListOffsets', ['topics', 'partitions'], 6),
     together('DescribeGroups', ['groups'], 6),
     {
+      title: 'ListGroups: very long filters that begin alike only in lower case',
+      async send(node) {
+        const caseOf = (i: number) => i.toString(2).replaceAll('0', 'x').replaceAll('1', 'X').padStart(12, 'x')
+        const texts = range(700).map((i) => caseOf(i) + `${i}`.padStart(maxHashedLength, 'x'))
+        const { groups } = await node.client.request(apis.ListGroups, 5, { statesFilter: texts, typesFilter: texts })
+        if (groups.length > 0) throw new Error('The filters did not apply')
+      },
+    },
+    {
       title: 'Fetch: twelve idle polls of 10,000 partitions, beside another large request',
       async send(node) {
         const clients = await Promise.all(range(12).map(() => connect(node.process.bootstrapServers, 0x7fff_ffff)))

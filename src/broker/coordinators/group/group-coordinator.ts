@@ -37,6 +37,7 @@ import { classicOnly, type GroupContext } from './context.ts'
 import type { GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupMachine } from './group-machine.ts'
+import { listFilterOf } from './list-filter.ts'
 import { type MemberConnection, MemberConnections, type Sender } from './member-connections.ts'
 import { type DeletedTopic, MissedDeletions, type OffsetRemoval, TopicDeletion } from './offset-rules.ts'
 import { GroupProbe } from './probe.ts'
@@ -365,13 +366,14 @@ export class GroupCoordinator {
 
   /** The groups of all partitions that this broker coordinates; refused while one of them is being loaded. */
   async listGroups(request: ListGroupsRequest, turn: NextTurn = this.#nextTurn): Promise<ListGroupsResponse> {
+    const isWanted = listFilterOf(request)
     const groups: ListedGroup[] = []
     let listedInTurn = 0
     for (const partition of this.#runtime.partitions) {
       const list = await this.#runtime.run<readonly ListedGroup[]>(
         partition,
         null,
-        (machine, now, ticket) => machine.list(request, ticket, now),
+        (machine, now, ticket) => machine.list(isWanted, ticket, now),
         alwaysMayBeStale,
       )
       if (!list.ok) {

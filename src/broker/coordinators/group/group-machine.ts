@@ -12,13 +12,14 @@ import { DisconnectedMembers, type Memberships } from './disconnected-members.ts
 import { Effects, type GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupTable } from './group-table.ts'
+import type { ListFilter } from './list-filter.ts'
 import { OffsetRules } from './offset-rules.ts'
 import type { GroupProbe } from './probe.ts'
 import type { GroupMetadataRecord, GroupRecord, OffsetRecord } from './records.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { ShareMembers } from './share/share-members.ts'
 import { StateChanges } from './share/state-changes.ts'
-import type { DescribeGroupResponse, ListedGroup, ListGroupsRequest } from './types.ts'
+import type { DescribeGroupResponse, ListedGroup } from './types.ts'
 
 /** Groups that one turn of the loop gives their timers after a load. */
 const groupsPerTurn = 500
@@ -240,14 +241,10 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     return { ok: true, groupId, state, protocolType: group.protocolType ?? '', protocolName, members }
   }
 
-  list(request: ListGroupsRequest, ticket: Ticket<readonly ListedGroup[]>, now: Now): Effects {
-    const states = new Set(request.states.map((state) => state.toLowerCase()))
-    const types = new Set(request.types.map((type) => type.toLowerCase()))
+  list(isWanted: ListFilter, ticket: Ticket<readonly ListedGroup[]>, now: Now): Effects {
     const listed: ListedGroup[] = []
     for (const { keptId, state, protocolType, type } of this.groups) {
-      if (states.size > 0 && !states.has(state.toLowerCase())) continue
-      if (types.size > 0 && !types.has(type)) continue
-      listed.push({ groupId: keptId, protocolType: protocolType ?? '', state, type })
+      if (isWanted({ state, type })) listed.push({ groupId: keptId, protocolType: protocolType ?? '', state, type })
     }
     return new Effects(now).answer(ticket, listed)
   }

@@ -19,6 +19,7 @@ import type {
   SyncGroupRequest,
   SyncGroupResponse,
 } from '../../../../../src/broker/coordinators/group/index.ts'
+import { listFilterOf } from '../../../../../src/broker/coordinators/group/list-filter.ts'
 import { type GroupRecord, groupRecordCodec } from '../../../../../src/broker/coordinators/group/records.ts'
 import {
   idBytes,
@@ -269,8 +270,8 @@ export class Bench {
   }
 
   list(request: Partial<ListGroupsRequest> = {}): readonly ListedGroup[] {
-    const whole = { states: [], types: [], ...request }
-    return this.ask<readonly ListedGroup[]>((machine, now, ticket) => machine.list(whole, ticket, now)).answer!
+    const isWanted = listFilterOf({ states: [], types: [], ...request })
+    return this.ask<readonly ListedGroup[]>((machine, now, ticket) => machine.list(isWanted, ticket, now)).answer!
   }
 
   // Groups in a known state.
