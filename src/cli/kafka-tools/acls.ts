@@ -52,7 +52,8 @@ export function command(): Command {
       checkChange(action, resources, options)
       const changes = resources.flatMap((resource) => changeOf(resource, options))
       await withToolCluster(options, async (cluster) => {
-        for (const change of changes) await (action === 'add' ? add(cluster, change) : remove(cluster, change, options))
+        if (action === 'remove') return await remove(cluster, changes, options)
+        for (const change of changes) await add(cluster, change)
       })
     })
 }
@@ -134,13 +135,17 @@ async function add(cluster: Cluster, { resource, acls }: Change): Promise<void> 
   await createAcls(cluster, added as Acl[])
 }
 
-async function remove(cluster: Cluster, { resource, acls }: Change, { force }: Options): Promise<void> {
-  if (!force) {
-    if (!process.stdin.isTTY || !process.stderr.isTTY) throw new UsageError('--remove needs --force without a terminal')
-    const which = acls.length === 0 ? ' all ACLs ' : `\n${entriesText(acls)}`
-    if (!(await confirmed(`Remove${which}from ${resourceText(resource)}?`))) return
+async function remove(cluster: Cluster, changes: readonly Change[], { force }: Options): Promise<void> {
+  let deletedCount = 0
+  for (const { resource, acls } of changes) {
+    if (!force) {
+      if (!process.stdin.isTTY || !process.stderr.isTTY)
+        throw new UsageError('--remove needs --force without a terminal')
+      const which = acls.length === 0 ? ' all ACLs ' : `\n${entriesText(acls)}`
+      if (!(await confirmed(`Remove${which}from ${resourceText(resource)}?`))) continue
+    }
+    deletedCount += (await deleteOrNoteProgress(cluster, acls.length === 0 ? [resource] : acls, deletedCount)).length
   }
-  await deleteOrNoteProgress(cluster, acls.length === 0 ? [resource] : acls)
 }
 
 async function list(cluster: Cluster, resources: readonly Resource[], options: Options): Promise<void> {

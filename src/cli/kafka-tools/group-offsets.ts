@@ -9,7 +9,7 @@ import {
   planReset,
   shiftedReset,
 } from '../../client/engine/index.ts'
-import { partitionName } from '../../foundation/base/index.ts'
+import { listText, partitionName } from '../../foundation/base/index.ts'
 import { apis } from '../../foundation/protocol/index.ts'
 import { UsageError } from '../exit.ts'
 import { note } from '../terminal/output.ts'
@@ -59,19 +59,17 @@ export async function resetOffsets(
   if (options.execute || options.dryRun) exactlyOne(options, ['execute', 'dryRun'])
   else note('WARN: No action will be performed as the --execute option is missing.')
   const rows: Row[] = []
-  for (const groupId of groupIds) {
-    const { state, type } = await describeGroup(cluster, groupId)
-    if (type === 'share') throw new UsageError(`Group ${groupId} is a share group: use rookery groups reset-offsets`)
-    if (state !== 'Empty' && state !== 'Dead') {
-      await printLines([
-        '',
-        `Error: Assignments can only be reset if the group '${groupId}' is inactive, but the current state is ${state}.`,
-      ])
-      continue
+  try {
+    for (const groupId of groupIds) {
+      const resets = await resetGroup(cluster, groupId, options)
+      for (const { topic, partition, newOffset } of resets) rows.push([groupId, topic, partition, newOffset])
     }
-    const resets = await plan(cluster, groupId, options)
-    if (options.execute) await applyReset(cluster, groupId, resets, { isShift: options.shiftBy !== undefined })
-    for (const { topic, partition, newOffset } of resets) rows.push([groupId, topic, partition, newOffset])
+  } catch (error) {
+    // A second run of `--shift-by` would shift these groups again.
+    const done = [...new Set(rows.map(([groupId]) => `group ${groupId}`))]
+    if (options.execute && done.length > 0)
+      note(`rookery: Already reset the offsets of ${listText(done)}. Run the command again only for the other groups`)
+    throw error
   }
   if (options.export)
     await printLines([
@@ -84,6 +82,22 @@ export async function resetOffsets(
       '',
     ])
   else await printTable(['GROUP', 'TOPIC', 'PARTITION', 'NEW-OFFSET'], rows)
+}
+
+/** Returns nothing for a group that has members. */
+async function resetGroup(cluster: Cluster, groupId: string, options: OffsetOptions): Promise<readonly OffsetReset[]> {
+  const { state, type } = await describeGroup(cluster, groupId)
+  if (type === 'share') throw new UsageError(`Group ${groupId} is a share group: use rookery groups reset-offsets`)
+  if (state !== 'Empty' && state !== 'Dead') {
+    await printLines([
+      '',
+      `Error: Assignments can only be reset if the group '${groupId}' is inactive, but the current state is ${state}.`,
+    ])
+    return []
+  }
+  const resets = await plan(cluster, groupId, options)
+  if (options.execute) await applyReset(cluster, groupId, resets, { isShift: options.shiftBy !== undefined })
+  return resets
 }
 
 /** RFC 4180. */

@@ -83,6 +83,17 @@ test('a shift that is denied for one topic names the topics that it has shifted'
   expect(stderr).toMatch(/payments-0: .*New offsets were stored in orders \(TOPIC_AUTHORIZATION_FAILED/)
 })
 
+test('a shift that fails for one group names the groups that it has shifted', async () => {
+  const { broker, cluster } = await start({ topics: ['orders'] })
+  await broker.produce('orders', { value: 'tea' })
+  await commitOffsets(cluster, 'billing', [{ topic: 'orders', partition: 0, offset: 1, metadata: '' }])
+  const shift = '--reset-offsets --group billing --group new --topic orders --shift-by -1 --execute --bootstrap-server'
+  const { code, stderr } = await rookeryInProcess('kafka-consumer-groups', ...shift.split(' '), broker.bootstrapServers)
+  expect(await committedIn(cluster)).toEqual([0])
+  expect(code).not.toBe(0)
+  expect(stderr).toContain('Already reset the offsets of group billing')
+})
+
 test('over 10,000 settings of topics are changed, and each request has its own fence', async () => {
   const topics = range(1000).map((i) => `orders-${i}`)
   const { cluster } = await start({ topics })

@@ -5,7 +5,7 @@ import { Cluster } from '../../../src/client/engine/index.ts'
 import { maxRecordsPerRequest } from '../../../src/control-plane/controller/decision.ts'
 import { chunksOf } from '../../../src/foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'
-import { startBroker } from '../../../src/index.ts'
+import { type Broker, startBroker } from '../../../src/index.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
 import { range } from '../../support/clients/state-makers.ts'
 import { rookeryInProcess, succeeds } from '../../support/in-process/rookery-in-process.ts'
@@ -69,6 +69,16 @@ test('one command deletes over 10,000 ACLs if each resource has many hosts', { t
   expect(await acls()).toEqual([])
 })
 
+/** `ordinal` counts the requests of the next command, from 1. */
+function disconnectAtDeletion(broker: Broker, ordinal: number) {
+  const { forChange } = Cluster.prototype
+  const spy = vi.spyOn(Cluster.prototype, 'forChange').mockImplementation(function (this: Cluster) {
+    if (spy.mock.calls.length === ordinal) broker.faults.disconnect({ api: 'DeleteAcls' })
+    return forChange.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
 const hosts = range(250).map((i) => `127.0.0.${i}`)
 const forHosts = `--group billing --operation Read ${hosts.map((host) => `--allow-host ${host}`).join(' ')}`
 
@@ -77,12 +87,7 @@ test.each([
   ['kafka-acls --remove', `--allow-principal User:app --force ${forHosts}`, hosts.map((host) => `billing ${host}`)],
 ])('if %s fails halfway, it says how many ACLs are gone', async (command, flags, groupIds) => {
   const { broker, acls } = await startSource(groupIds)
-  const { forChange } = Cluster.prototype
-  const spy = vi.spyOn(Cluster.prototype, 'forChange').mockImplementation(function (this: Cluster) {
-    if (spy.mock.calls.length === 3) broker.faults.disconnect({ api: 'DeleteAcls' })
-    return forChange.call(this)
-  })
-  onTestFinished(() => spy.mockRestore())
+  disconnectAtDeletion(broker, 3)
   const failed = await rookeryInProcess(
     ...`${command} ${flags} --bootstrap-server ${broker.bootstrapServers}`.split(' '),
   )
@@ -91,4 +96,19 @@ test.each([
     stderr: expect.stringContaining('Deleted at least 200 ACLs'),
   })
   expect(await acls()).toHaveLength(groupIds.length - 200)
+})
+
+test('if a request is refused halfway, the command says how many ACLs are gone', { tags: 'long' }, async () => {
+  const ids = range(10_500).map((i) => `billing 127.0.${i >> 8}.${i & 255}`)
+  const { on, acls } = await startSource(ids)
+  const { stderr } = await rookeryInProcess('acls', 'delete', '--user', 'app', '--yes', ...on)
+  expect(stderr).toContain(`Deleted at least ${ids.length - (await acls()).length} ACLs`)
+})
+
+test('if kafka-acls --remove fails for its second resource, it counts the ACLs of the first', async () => {
+  const { broker, acls } = await startSource(['billing', 'shipping'])
+  disconnectAtDeletion(broker, 2)
+  const remove = `kafka-acls --remove --force --group billing --group shipping --bootstrap-server ${broker.bootstrapServers}`
+  expect((await rookeryInProcess(...remove.split(' '))).stderr).toContain('Deleted at least 1 ACL.')
+  expect(await acls()).toHaveLength(1)
 })

@@ -1,5 +1,5 @@
 /** Lists, creates and deletes ACLs. */
-import { type Acl, aclCodes, apis, decodeAcl, encodeAcl } from '../../../../foundation/protocol/index.ts'
+import { type Acl, aclCodes, apis, decodeAcl, ErrorCode, encodeAcl } from '../../../../foundation/protocol/index.ts'
 import type { Cluster } from '../../cluster.ts'
 import { expectNoError } from '../../errors.ts'
 import { type AclFilter, requestPartsOf } from './request-parts.ts'
@@ -43,10 +43,11 @@ export async function deleteAcls(
     const request = { filters: part.map(encodeFilter) }
     const { filterResults } = await (await cluster.forChange()).call(apis.DeleteAcls, request)
     const deleted = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
+    // A broker may refuse some filters of a request, and carry out the others.
+    for (const acl of deleted) if (acl.errorCode === ErrorCode.NONE) all.push(decodeAcl(acl))
+    onProgress?.(all.length)
     for (const { errorCode, errorMessage } of [...filterResults, ...deleted])
       expectNoError('ACLs', errorCode, errorMessage)
-    for (const acl of deleted) all.push(decodeAcl(acl))
-    onProgress?.(all.length)
   }
   return distinctSorted(all)
 }
