@@ -16,7 +16,7 @@ const constants: Readonly<Record<string, string>> = {
   'One string': 'foundation/protocol/encoding/reader.ts maxStringBytes',
   'Elements of a request that each': 'broker/api/limits/long-names.ts maxLongNames',
   'Such elements whose names': 'broker/api/limits/long-names.ts maxAlikeNames',
-  'The same in a request': 'broker/api/limits/long-names.ts maxAlikeInGroupLookups',
+  'Such elements with one beginning': 'broker/api/limits/long-names.ts maxAlikeInGroupApis',
   'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
   'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
   'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',

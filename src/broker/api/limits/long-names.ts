@@ -14,10 +14,10 @@ export const longNameLength = 16_000
 const maxLongNames = 2000
 /** Two names begin alike if this many of their first characters are equal. */
 export const alikeLength = 200
-/** The most costly request with this many takes over a second. Rookery's own commands name fewer groups or ids in a request. */
+/** The most costly request with this many takes about a second. Rookery's own commands name fewer groups or ids in a request. */
 export const maxAlikeNames = 256
-/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. They cost about half as much. */
-const groupLookups: ReadonlySet<number> = new Set(
+/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. With 500, a request takes over a second. */
+const groupApis: ReadonlySet<number> = new Set(
   [
     apis.FindCoordinator,
     apis.DescribeGroups,
@@ -25,9 +25,10 @@ const groupLookups: ReadonlySet<number> = new Set(
     apis.ShareGroupDescribe,
     apis.OffsetFetch,
     apis.DescribeShareGroupOffsets,
+    apis.DeleteGroups,
   ].map(({ key }) => key),
 )
-const maxAlikeInGroupLookups = 500
+const maxAlikeInGroupApis = 500
 
 /** These fields never become keys, and an application may really have many long ones. */
 const valueFields: ReadonlySet<string> = new Set(['value', 'committedMetadata', 'lastState', 'reason'])
@@ -44,7 +45,7 @@ export function checkLongNames(apiKey: number, request: object, { textBytes }: P
 }
 
 export function maxAlikeNamesOf(apiKey: number): number {
-  return groupLookups.has(apiKey) ? maxAlikeInGroupLookups : maxAlikeNames
+  return groupApis.has(apiKey) ? maxAlikeInGroupApis : maxAlikeNames
 }
 
 function excessText(limit: number): string {

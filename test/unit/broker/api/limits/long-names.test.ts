@@ -6,7 +6,7 @@ import { apis } from '../../../../../src/foundation/protocol/index.ts'
 const many = <T>(length: number, element: T) => Array.from({ length }, () => element)
 const text = (length: number) => 'x'.repeat(length)
 const check =
-  (request: object, apiKey: number = apis.DeleteGroups.key) =>
+  (request: object, apiKey: number = apis.DeleteTopics.key) =>
   () =>
     checkLongNames(apiKey, request, { textBytes: 100_000_000 })
 const refusal = 'more than 256 elements whose names have over 16000 characters'
@@ -28,9 +28,9 @@ test('names that differ near their beginning do not count towards the 256', () =
   expect(check({ groups: [...many(256, text(20_000)), ...numbered(100)] })).not.toThrow()
 })
 
-test('a request that only looks groups up may have 500 names that begin alike', () => {
-  expect(check({ groups: many(500, text(20_000)) }, apis.DescribeGroups.key)).not.toThrow()
-  expect(check({ groups: many(501, text(20_000)) }, apis.DescribeGroups.key)).toThrow('more than 500 elements')
+test.each([apis.DescribeGroups, apis.DeleteGroups])('$name may have 500 names that begin alike', ({ key }) => {
+  expect(check({ groups: many(500, text(20_000)) }, key)).not.toThrow()
+  expect(check({ groups: many(501, text(20_000)) }, key)).toThrow('more than 500 elements')
 })
 
 test('several sets of names that begin alike may together cost as much as one set of 256', () => {
