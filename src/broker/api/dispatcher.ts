@@ -227,17 +227,27 @@ export class Dispatcher implements RequestHandler {
       throw error
     }
     const heapBytes = heapBytesOf(reader)
-    // A broker's request never waits for heap, because the requests that hold the heap may be waiting for it.
-    if (heapBytes === 0 || (isBetweenBrokers(served, header, request) && this.#mayActAsBroker(session)))
+    if (heapBytes === 0 || this.#skipsWaitForHeap(heapBytes, served, header, request, session))
       return this.#answer(served, header, request, frame.length, session, steered, startMs)
-    const share = this.#largeRequests.take(heapBytes)
+    const share = this.#largeRequests.take(heapBytes, session.connection.loop)
     const takesTurns = reader.elementCount >= minElementsForTurns
     // A request that waits must not keep its objects, so it is decoded again.
     const large = { frame, share, takesTurns, request: share.room === undefined ? request : undefined }
     return this.#answerLarge(served, header, large, session, steered, startMs)
   }
 
-  #mayActAsBroker(session: Session): boolean {
+  /**
+   * A broker's request does not wait for heap, because the requests that hold the heap may be waiting for it. But without ACLs
+   * any client can pass for a broker, for example by leaving `replicaId` at 0. So a request that is too large for a real broker waits.
+   */
+  #skipsWaitForHeap(
+    heapBytes: number,
+    served: ServedApi,
+    header: RequestHeader,
+    request: object,
+    session: Session,
+  ): boolean {
+    if (this.#largeRequests.isHuge(heapBytes) || !isBetweenBrokers(served, header, request)) return false
     const { authorizer, coordination } = this.#services
     return authorizer?.permissionsOf(session, coordination.image).has('clusterAction', 'cluster') ?? true
   }

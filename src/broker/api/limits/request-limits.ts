@@ -10,6 +10,7 @@
  *
  * A lower limit of elements would be simpler, but would refuse honest requests that a large heap serves well.
  */
+import type { LoopClient } from '../../../foundation/network/index.ts'
 import type { MemoryLimits, Timer, Timers } from '../../../foundation/platform/index.ts'
 import type { Reader } from '../../../foundation/protocol/index.ts'
 import type { DataServices } from '../services.ts'
@@ -39,8 +40,13 @@ export function heapBytesOf({ elementCount, textBytes }: Reader): number {
 
 /** A long poll that would hold up other large requests waits for records no longer than this. */
 const maxCrowdedPollMs = 500
-/** If no request of a full account ends for this long, they are waiting for something else, and stop counting. */
+/** If no request of a full account ends for this long, those that are waiting for something else stop counting. */
 const maxStuckMs = 10_000
+/** On a busy node, the slices of one request can take longer than `maxStuckMs`. With a slice this recent, it still counts. */
+const maxSliceGapMs = 5000
+
+/** The connection of a request. */
+type Sender = Pick<LoopClient, 'msSinceSlice'>
 
 /** One request's part of the heap. */
 export interface HeapShare {
@@ -71,13 +77,19 @@ export class LargeRequests {
     this.#huge = new Account(this.#limitBytes, timers, onStuck)
   }
 
-  take(bytes: number): HeapShare {
-    return (bytes > this.#limitBytes / 2 ? this.#huge : this.#large).take(bytes)
+  /** Such a request has more elements than the memory budget has room for partitions. */
+  isHuge(bytes: number): boolean {
+    return bytes > this.#limitBytes / 2
+  }
+
+  take(bytes: number, sender: Sender): HeapShare {
+    return (this.isHuge(bytes) ? this.#huge : this.#large).take(bytes, sender)
   }
 }
 
 interface Share extends HeapShare {
   readonly bytes: number
+  readonly sender: Sender
   room: Promise<void> | undefined
   maxPollMs: number
   begin?: () => void
@@ -100,14 +112,14 @@ class Account {
     this.#onStuck = onStuck
   }
 
-  take(bytes: number): HeapShare {
-    const share: Share = { bytes, room: undefined, maxPollMs: 0, release: () => this.#release(share) }
+  take(bytes: number, sender: Sender): HeapShare {
+    const share: Share = { bytes, sender, room: undefined, maxPollMs: 0, release: () => this.#release(share) }
     if (this.#waiting.length === 0 && this.#tryAdd(share)) return share
     share.room = new Promise((resolve) => {
       share.begin = resolve
     })
     this.#waiting.push(share)
-    this.#stuckTimer ??= this.#timers.set(maxStuckMs, this.#forgetRunning)
+    this.#stuckTimer ??= this.#timers.set(maxStuckMs, this.#forgetStuck)
     return share
   }
 
@@ -117,17 +129,20 @@ class Account {
     this.#admit()
   }
 
-  readonly #forgetRunning = (): void => {
-    this.#onStuck(this.#waiting.length)
-    this.#running.clear()
-    this.#usedBytes = 0
+  readonly #forgetStuck = (): void => {
+    const stuck = [...this.#running].filter(({ sender }) => sender.msSinceSlice > maxSliceGapMs)
+    if (stuck.length > 0) this.#onStuck(this.#waiting.length)
+    for (const share of stuck) {
+      this.#running.delete(share)
+      this.#usedBytes -= share.bytes
+    }
     this.#admit()
   }
 
   #admit(): void {
     while (this.#waiting.length > 0 && this.#tryAdd(this.#waiting[0]!)) this.#waiting.shift()!.begin!()
     this.#stuckTimer?.cancel()
-    this.#stuckTimer = this.#waiting.length === 0 ? undefined : this.#timers.set(maxStuckMs, this.#forgetRunning)
+    this.#stuckTimer = this.#waiting.length === 0 ? undefined : this.#timers.set(maxStuckMs, this.#forgetStuck)
   }
 
   #tryAdd(share: Share): boolean {

@@ -34,6 +34,8 @@ export class LoopClient implements Payer {
   #clientId = ''
   #isClosed = false
   #wantsReads = true
+  #waitingSliceCount = 0
+  #lastSliceMs = Number.NEGATIVE_INFINITY
 
   constructor(scheduler: Scheduler, address: string, isConnection: boolean) {
     this.#scheduler = scheduler
@@ -80,7 +82,19 @@ export class LoopClient implements Payer {
 
   /** Lets others work between two slices of long work. */
   nextTurn(kind: WorkKind = this.kind): Promise<void> {
-    return new Promise((resolve) => this.#scheduler.enqueueSlice(this, kind, resolve))
+    this.#waitingSliceCount++
+    return new Promise((resolve) =>
+      this.#scheduler.enqueueSlice(this, kind, () => {
+        this.#waitingSliceCount--
+        this.#lastSliceMs = this.#scheduler.clock.monotonic()
+        resolve()
+      }),
+    )
+  }
+
+  /** The time since the latest slice of its long work began. It is 0 while a slice waits for its turn. */
+  get msSinceSlice(): number {
+    return this.#waitingSliceCount > 0 ? 0 : this.#scheduler.clock.monotonic() - this.#lastSliceMs
   }
 
   /** Like `nextTurn`, for work that changes nothing. Throws `ConnectionClosedError` if nobody waits for the result any more. */

@@ -526,7 +526,9 @@ export interface AskOptions {
 }
 
 /** The APIs over fakes, asked in bytes. */
-export function harness(options: { readonly overrides?: Readonly<Record<string, string>> } = {}) {
+export function harness(
+  options: { readonly overrides?: Readonly<Record<string, string>>; readonly heapBytes?: number } = {},
+) {
   const coordination = new FakeCoordination()
   const replicas = new FakeReplicas()
   const groups = new FakeGroups()
@@ -581,7 +583,12 @@ export function harness(options: { readonly overrides?: Readonly<Record<string, 
       resetOffsets: async () => ({ ok: true, topics: new Map() }),
       deleteOffsets: async () => ({ ok: true, topics: new Map() }),
     },
-    platform: { clock: time.clock, timers: time.timers, random, memory: memoryLimitsFor(2 ** 30, 2 ** 31) },
+    platform: {
+      clock: time.clock,
+      timers: time.timers,
+      random,
+      memory: memoryLimitsFor(options.heapBytes ?? 2 ** 30, 2 ** 31),
+    },
     log: loggerInto(logLines),
     metrics,
   })

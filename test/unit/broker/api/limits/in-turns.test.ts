@@ -55,3 +55,14 @@ test('a read ends with its connection, and a write goes on', async () => {
   expect(readCount).toBe(500)
   expect(await written).toEqual(asked)
 })
+
+test('a client counts as working while a slice waits for its turn, however long that takes', async () => {
+  const { loop } = connect().connection
+  expect(loop.msSinceSlice).toBe(Number.POSITIVE_INFINITY)
+  const turn = loop.nextTurn()
+  time.advance(60_000)
+  expect(loop.msSinceSlice).toBe(0)
+  await turn
+  time.advance(7000)
+  expect(loop.msSinceSlice).toBe(7000)
+})

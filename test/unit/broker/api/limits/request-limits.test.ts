@@ -4,6 +4,8 @@ import { apis, ErrorCode } from '../../../../../src/foundation/protocol/index.ts
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
 import { harness } from '../harness.ts'
 
+const idle = { msSinceSlice: Number.POSITIVE_INFINITY }
+
 function largeRequests() {
   const time = new ManualTime()
   const onStuck = vi.fn()
@@ -16,10 +18,10 @@ function largeRequests() {
 
 test('large requests wait in order for the heap, and a huge one does not hold them up', async () => {
   const { requests } = largeRequests()
-  const running = [1000, 100, 90].map((bytes) => requests.take(bytes))
+  const running = [1000, 100, 90].map((bytes) => requests.take(bytes, idle))
   expect(running.map(({ room }) => room)).toEqual([undefined, undefined, undefined])
   const begun: number[] = []
-  const waits = [50, 5, 500].map((bytes) => requests.take(bytes).room!.then(() => begun.push(bytes)))
+  const waits = [50, 5, 500].map((bytes) => requests.take(bytes, idle).room!.then(() => begun.push(bytes)))
   running[1]!.release()
   await Promise.all(waits.slice(0, 2))
   expect(begun).toEqual([50, 5])
@@ -29,18 +31,49 @@ test('large requests wait in order for the heap, and a huge one does not hold th
 
 test('only the first half of the heap for large requests may be held by long polls', () => {
   const { requests } = largeRequests()
-  expect([60, 40, 10, 1000].map((bytes) => requests.take(bytes).maxPollMs)).toEqual([Infinity, Infinity, 500, 500])
+  expect([60, 40, 10, 1000].map((bytes) => requests.take(bytes, idle).maxPollMs)).toEqual([
+    Infinity,
+    Infinity,
+    500,
+    500,
+  ])
 })
 
 test('large requests that never end stop holding up the others, with a warning', async () => {
   const { requests, time, onStuck } = largeRequests()
-  const stuck = requests.take(1000)
-  const waiting = requests.take(1000)
+  const stuck = requests.take(1000, idle)
+  const waiting = requests.take(1000, idle)
   time.advance(10_000)
   await waiting.room
   expect(onStuck).toHaveBeenCalledExactlyOnceWith(1)
   stuck.release()
-  expect(requests.take(1000).room).toBeDefined()
+  expect(requests.take(1000, idle).room).toBeDefined()
+})
+
+test('a slow request that is still working keeps its heap', () => {
+  const { requests, time, onStuck } = largeRequests()
+  const sender = { msSinceSlice: 0 }
+  requests.take(1000, sender)
+  const waiting = requests.take(1000, idle)
+  time.advance(60_000)
+  expect([waiting.maxPollMs, onStuck.mock.calls]).toEqual([0, []])
+  sender.msSinceSlice = 6000
+  time.advance(10_000)
+  expect([waiting.maxPollMs, onStuck.mock.calls]).toEqual([500, [[1]]])
+})
+
+test.each([
+  ['all begin at once, although they exceed their heap', 5000, 6],
+  ['take turns if each is too large for a real broker', 15_000, 1],
+])("requests with a broker's id %s", async (_, partitionCount, begunCount) => {
+  const { send, services } = harness({ heapBytes: 2 ** 26 })
+  const begun = new Set<string>()
+  const listOffset = ({ topic }: { topic: string }) => new Promise(() => begun.add(topic))
+  Object.assign(services.replicas, { listOffset })
+  const partitions = Array.from({ length: partitionCount }, (_, partitionIndex) => ({ partitionIndex, timestamp: -1n }))
+  for (const name of 'abcdef') void send(apis.ListOffsets, 7, { replicaId: 0, topics: [{ name, partitions }] })
+  await new Promise(setImmediate)
+  expect(begun.size).toBe(begunCount)
 })
 
 test('a response beyond the limit becomes an error that names the limit', async () => {
