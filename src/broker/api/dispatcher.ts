@@ -99,6 +99,11 @@ export class Dispatcher implements RequestHandler {
   readonly #served: ReadonlyMap<number, ServedApi>
   readonly #software: ClientSoftware
   readonly #largeRequests: LargeRequests
+  /**
+   * A broker's request must not wait for a client's, which may be waiting for it. It still needs a limit: without ACLs, any
+   * client can pass for a broker, for example by leaving `replicaId` at 0.
+   */
+  readonly #largeBrokerRequests: LargeRequests
   readonly #maxTextBytes: number
   readonly #maxResponseBytes: number
   readonly #probes: ReadonlyMap<number, ApiProbe>
@@ -123,9 +128,12 @@ export class Dispatcher implements RequestHandler {
     this.#interceptor = interceptor
     const audited = served.map((each) => withAudit(withMetadataBudget(each), auditRules.get(each.api.key)))
     this.#served = new Map(audited.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
-    this.#largeRequests = new LargeRequests(services.platform.memory, services.platform.timers, (waitingCount) =>
-      services.log.warn({ waitingCount }, 'large requests have waited long for heap, and begin beyond their limit'),
-    )
+    const { memory, timers } = services.platform
+    const onStuck = (waitingCount: number) =>
+      services.log.warn({ waitingCount }, 'large requests have waited long for heap, and begin beyond their limit')
+    this.#largeRequests = new LargeRequests(memory, timers, onStuck)
+    // `node.memory.bytes` may be too low for the stored partitions, and must not slow down their replication.
+    this.#largeBrokerRequests = new LargeRequests(memory.actual ?? memory, timers, onStuck)
     this.#maxTextBytes = maxTextBytesOf(services.platform.memory)
     this.#maxResponseBytes = maxResponseBytesOf(services)
     this.#software = new ClientSoftware(services.metrics)
@@ -227,27 +235,21 @@ export class Dispatcher implements RequestHandler {
       throw error
     }
     const heapBytes = heapBytesOf(reader)
-    if (heapBytes === 0 || this.#skipsWaitForHeap(heapBytes, served, header, request, session))
+    // A follower keeps a window of Replicate requests at its leader, and the next one acknowledges records. It must never wait.
+    if (heapBytes === 0 || header.apiKey === ownApis.Replicate.key)
       return this.#answer(served, header, request, frame.length, session, steered, startMs)
-    const share = this.#largeRequests.take(heapBytes, session.connection.loop)
-    const takesTurns = reader.elementCount >= minElementsForTurns
+    const isOfBroker = isBetweenBrokers(served, header, request) && this.#mayActAsBroker(session)
+    const share = (isOfBroker ? this.#largeBrokerRequests : this.#largeRequests).take(
+      heapBytes,
+      session.connection.loop,
+    )
+    const takesTurns = !isOfBroker && reader.elementCount >= minElementsForTurns
     // A request that waits must not keep its objects, so it is decoded again.
     const large = { frame, share, takesTurns, request: share.room === undefined ? request : undefined }
     return this.#answerLarge(served, header, large, session, steered, startMs)
   }
 
-  /**
-   * A broker's request does not wait for heap, because the requests that hold the heap may be waiting for it. But without ACLs
-   * any client can pass for a broker, for example by leaving `replicaId` at 0. So a request that is too large for a real broker waits.
-   */
-  #skipsWaitForHeap(
-    heapBytes: number,
-    served: ServedApi,
-    header: RequestHeader,
-    request: object,
-    session: Session,
-  ): boolean {
-    if (this.#largeRequests.isHuge(heapBytes) || !isBetweenBrokers(served, header, request)) return false
+  #mayActAsBroker(session: Session): boolean {
     const { authorizer, coordination } = this.#services
     return authorizer?.permissionsOf(session, coordination.image).has('clusterAction', 'cluster') ?? true
   }

@@ -77,13 +77,8 @@ export class LargeRequests {
     this.#huge = new Account(this.#limitBytes, timers, onStuck)
   }
 
-  /** Such a request has more elements than the memory budget has room for partitions. */
-  isHuge(bytes: number): boolean {
-    return bytes > this.#limitBytes / 2
-  }
-
   take(bytes: number, sender: Sender): HeapShare {
-    return (this.isHuge(bytes) ? this.#huge : this.#large).take(bytes, sender)
+    return (bytes > this.#limitBytes / 2 ? this.#huge : this.#large).take(bytes, sender)
   }
 }
 

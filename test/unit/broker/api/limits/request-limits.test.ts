@@ -62,18 +62,28 @@ test('a slow request that is still working keeps its heap', () => {
   expect([waiting.maxPollMs, onStuck.mock.calls]).toEqual([500, [[1]]])
 })
 
-test.each([
-  ['all begin at once, although they exceed their heap', 5000, 6],
-  ['take turns if each is too large for a real broker', 15_000, 1],
-])("requests with a broker's id %s", async (_, partitionCount, begunCount) => {
+/** Sends a ListOffsets that never ends for each replica id. Resolves with the ids of those that have begun. */
+async function begunOf(replicaIds: readonly number[], partitionCount: number) {
   const { send, services } = harness({ heapBytes: 2 ** 26 })
-  const begun = new Set<string>()
-  const listOffset = ({ topic }: { topic: string }) => new Promise(() => begun.add(topic))
+  const begun = new Set<number>()
+  const listOffset = ({ topic }: { topic: string }) => new Promise(() => begun.add(Number(topic)))
   Object.assign(services.replicas, { listOffset })
   const partitions = Array.from({ length: partitionCount }, (_, partitionIndex) => ({ partitionIndex, timestamp: -1n }))
-  for (const name of 'abcdef') void send(apis.ListOffsets, 7, { replicaId: 0, topics: [{ name, partitions }] })
+  for (const [i, replicaId] of replicaIds.entries())
+    void send(apis.ListOffsets, 7, { replicaId, topics: [{ name: `${i}`, partitions }] })
   await new Promise(setImmediate)
-  expect(begun.size).toBe(begunCount)
+  return [...begun].map((i) => replicaIds[i])
+}
+
+test.each([
+  [5000, [0, 1, 2]],
+  [15_000, [0]],
+])("requests of %i partitions wait for heap although they have a broker's id", async (partitionCount, begun) => {
+  expect(await begunOf([0, 1, 2, 3, 4, 5], partitionCount)).toEqual(begun)
+})
+
+test("a broker's large request does not wait for those of clients", async () => {
+  expect(await begunOf([-1, -1, 2], 15_000)).toEqual([-1, 2])
 })
 
 test('a response beyond the limit becomes an error that names the limit', async () => {
