@@ -68,7 +68,7 @@ export async function resetOffsets(
     // A second run of `--shift-by` would shift these groups again.
     const done = [...new Set(rows.map(([groupId]) => `group ${groupId}`))]
     if (options.execute && done.length > 0)
-      note(`rookery: Already reset the offsets of ${listText(done)}. Run the command again only for the other groups`)
+      note(`rookery: Already reset the offsets of ${listText(done)}. Leave those out if you run the command again`)
     throw error
   }
   if (options.export)
