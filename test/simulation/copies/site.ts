@@ -1,5 +1,5 @@
 import { Cluster } from '../../../src/client/engine/index.ts'
-import type { Platform } from '../../../src/foundation/platform/index.ts'
+import type { ObjectStore, Platform } from '../../../src/foundation/platform/index.ts'
 import { type Logger, silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { LongFaults } from '../cluster/long-faults.ts'
 import { memberSettings } from '../cluster/member.ts'
@@ -19,6 +19,8 @@ import { SlowCalls } from '../platform/slow-calls.ts'
 interface SiteOptions {
   readonly zookeeper?: SimulatedZooKeeper | undefined
   readonly loggerOf?: ((name: string) => Logger | undefined) | undefined
+  /** The store of tiered topics. */
+  readonly storeOf?: ((platform: Platform) => ObjectStore) | undefined
 }
 
 /** One of several clusters in a simulation. Its hosts are named by a letter and the node id. */
@@ -33,7 +35,7 @@ export class Site {
     letter: string,
     nodeCount: 1 | 3,
     moreSettings: readonly string[] = [],
-    { zookeeper, loggerOf }: SiteOptions = {},
+    { zookeeper, loggerOf, storeOf }: SiteOptions = {},
   ) {
     const { random, timers } = simulation.host(`nemesis-${letter}`).platform
     const scenario = drawClusterScenario(random, allFaults)
@@ -60,6 +62,7 @@ export class Site {
           settings: settingsOf(name),
           logger: loggerOf?.(name) ?? silentLogger,
           mayFailToStart: true,
+          storeOf,
         }),
     )
     const watch = {
