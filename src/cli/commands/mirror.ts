@@ -190,6 +190,7 @@ export async function copy(topics: readonly string[], options: CopyOptions): Pro
     return copyOnce(mirror, clusters)
   })
   await show(options, copied, () => promotionText(copied, 'copied'))
+  if (copied.unfinishedTopics.length > 0) process.exitCode = exitCodes.fault
 }
 
 export interface BackOptions extends ClusterCommandOptions {

@@ -4,7 +4,6 @@
  * change happened, so the records' timestamps decide, and a sentence names whatever they leave open.
  */
 import { forEachBounded, type Offset, partitionName, someOf, type TopicPartition } from '../../foundation/base/index.ts'
-import { BatchView } from '../../foundation/protocol/index.ts'
 import { policiesOf, wholeBatchesOf } from '../copy/index.ts'
 import { type Archive, isoTime, unlessDamaged } from './archive.ts'
 import { type CutOf, cutsAt } from './cuts.ts'
@@ -17,7 +16,7 @@ import {
   type Snapshot,
   type SnapshotTopic,
 } from './format/index.ts'
-import { isSurelyBefore, type Prefix, prefixUntil } from './slice-prefix.ts'
+import { isSurelyBefore, type Prefix, prefixUntil, withoutBatchesBelow } from './slice-prefix.ts'
 
 interface PlanOptions {
   readonly archive: Archive
@@ -266,13 +265,6 @@ class TopicPlanner {
     const own = this.#options.inventory.of(topicId, partition).filter((each) => each.generation === range.generation)
     return coverOf(own, range, this.#cutIn(topic, partition)).slices
   }
-}
-
-function withoutBatchesBelow(batches: Buffer, offset: Offset): Buffer {
-  const view = new BatchView(batches)
-  let at = 0
-  while (at < batches.length && view.moveTo(batches, at).lastOffset < offset) at += view.sizeBytes
-  return batches.subarray(at)
 }
 
 function isCompacted({ settings }: SnapshotTopic): boolean {

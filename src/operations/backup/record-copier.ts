@@ -5,11 +5,13 @@ import { pause } from '../../foundation/platform/index.ts'
 import type { Notices, Stop } from '../copy/index.ts'
 import {
   Follower,
+  isScheduleTopic,
   isTransient,
   policiesOf,
   reachableEndOffsets,
   readIfAllowed,
   type SourceTopic,
+  targetsOf,
   tombstoneLifeMsOf,
   topicPartitionsOf,
 } from '../copy/index.ts'
@@ -89,12 +91,15 @@ export class RecordCopier {
     await this.#follow(topics, base, timeMs)
     if (mode === undefined) await this.#rewriteCompacted(topics)
     const failed = new Map<string, string>()
+    const schedules = new Set(topics.filter(isScheduleTopic).map(({ name }) => name))
     for (let round = 1; ; round++) {
-      const { ends, failures } = await reachableEndOffsets(this.#source, topicPartitionsOf(without(topics, failed)))
-      for (const [name, reason] of [...failures, ...(await this.follower.tryCatchUp(ends))]) failed.set(name, reason)
+      const ends = await this.#catchUp(without(topics, failed), failed)
       const copied = topicPartitionsOf(without(topics, failed)).map((topicPartition) => {
         const stream = this.#sink.streamOf(topicPartition)!
-        const { generation, startOffset, endOffset } = stream
+        const { generation, startOffset } = stream
+        // A schedule topic's later tombstones may lack their deliveries. `schedule-cuts.ts` checks those at a restore.
+        const lastOffset = schedules.has(topicPartition.topic) ? ends.get(partitionName(topicPartition))! : Infinity
+        const endOffset = Math.min(stream.endOffset, Math.max(startOffset, lastOffset))
         return { topicPartition, stream, range: { generation, startOffset, endOffset } }
       })
       const refusals = await this.#sink.flush()
@@ -122,10 +127,28 @@ export class RecordCopier {
         settings: Object.fromEntries(topic.settings),
         skippedSettings: topic.skippedSettings,
         replicationFactor: topic.replicationFactor,
+        hasAllKeys: true,
         partitions: topicPartitionsOf([topic]).map((topicPartition) => ranges.get(partitionName(topicPartition))!),
       }))
       return { saved, failed, inventory }
     }
+  }
+
+  /** Returns the offsets that the copies had to reach, by `partitionName`. A topic that fails is added to `failed`. */
+  async #catchUp(topics: readonly SourceTopic[], failed: Map<string, string>): Promise<Map<string, Offset>> {
+    const reach = async (wanted: readonly SourceTopic[]) => {
+      const { ends, failures } = await reachableEndOffsets(this.#source, topicPartitionsOf(wanted))
+      const caughtUp = await this.follower.catchUpWhole(ends)
+      for (const [name, reason] of [...failures, ...caughtUp.failed]) failed.set(name, reason)
+      return { ends, wholeEnds: caughtUp.wholeEnds }
+    }
+    const { ends, wholeEnds } = await reach(topics)
+    // A schedule topic that had to go beyond its first end has the tombstones of later deliveries.
+    const hasGoneOn = (topic: SourceTopic) =>
+      topicPartitionsOf([topic]).some((each) => wholeEnds.get(partitionName(each))! > ends.get(partitionName(each))!)
+    const sound = without(topics, failed)
+    const targets = targetsOf(sound.filter(isScheduleTopic).filter(hasGoneOn), sound)
+    return new Map([...wholeEnds, ...(targets.length === 0 ? [] : (await reach(targets)).wholeEnds)])
   }
 
   async #follow(topics: readonly SourceTopic[], base: Snapshot | undefined, nowMs: number): Promise<void> {

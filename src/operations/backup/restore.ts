@@ -28,6 +28,7 @@ import { isoTime } from './archive.ts'
 import { fill, filledEndOffset, type RestoredPartition } from './fill.ts'
 import { ArchiveError, type SnapshotTopic } from './format/index.ts'
 import { restoreAccess, restoreGroupSettings } from './restore-parts.ts'
+import { holeRemarks } from './restored-holes.ts'
 import {
   type BackupSelection,
   bytesOf,
@@ -95,6 +96,8 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   const byName = new Map(topics.map((topic) => [topic.name, topic]))
   await checkNoWorkers(target, snapshot, new Set(byName.keys()))
   const stored = await planSlices(options, backup, topics, existing)
+  const atSnapshot = topics.filter(({ timeMs }) => (options.untilMs ?? timeMs) === timeMs)
+  const holes = await holeRemarks(backup.archive, atSnapshot, stored)
 
   const copies = await createCopies(options, topics, sourceOf, existing)
   for (const [index, { name, skippedSettings = [] }] of topics.entries()) {
@@ -125,6 +128,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
     ...clockRemarks(options, backup, partitions, endingEarly),
     ...(isWhole ? [] : unselectedPartsOf(backup)),
     ...stored.flatMap(lostOffsetsOf),
+    ...holes,
     ...leftOutOf(isWhole ? snapshot : { ...snapshot, topics, unsavedTopics: [] }),
     ...topics.flatMap((topic, index) => lostSettingsOf(topic, copies[index]!)),
   ]

@@ -55,3 +55,10 @@ export function endsEarly({ modifiedMs }: Slice, batches: Buffer, { sizeBytes }:
 
 /** S3 rounds an object's time down to a second, and its clock is not the producers'. */
 const storeClockToleranceMs = 5000
+
+export function withoutBatchesBelow(batches: Buffer, offset: Offset): Buffer {
+  const view = new BatchView(batches)
+  let at = 0
+  while (at < batches.length && view.moveTo(batches, at).lastOffset < offset) at += view.sizeBytes
+  return batches.subarray(at)
+}

@@ -19,6 +19,8 @@ export interface Chunk extends TopicPartition {
   readonly batches: Buffer
   /** The source has deleted records between `fromOffset` and the batches, perhaps with the markers of transactions. */
   readonly followsDeletion: boolean
+  /** Compaction was ahead of the copy, so a sink that ends within or with this chunk may lack keys. See `holes.ts`. */
+  readonly mayLackKeys?: boolean
 }
 
 /** `reason` is for people. After a retriable failure the sink's end is unknown, so the caller asks for it again. */

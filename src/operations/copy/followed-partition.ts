@@ -1,6 +1,7 @@
 import type { RawPartition, RawPosition } from '../../client/engine/index.ts'
 import type { Offset } from '../../foundation/base/index.ts'
 import type { Chunk } from './batch-sink.ts'
+import { Holes } from './holes.ts'
 import { noBytes, wholeBatchesOf } from './raw-fetch.ts'
 import type { FollowedTopic, FollowedTopicPartition, ResumePoint, Stop } from './resume-point.ts'
 
@@ -31,6 +32,9 @@ export class FollowedPartition implements FollowedTopicPartition {
   /** The last time at which `copiedOffset` had reached the source's end. */
   caughtUpMs: number
   sinkStartOffset: Offset = 0
+  readonly holes = new Holes()
+  /** No more batches are fetched. */
+  isFrozen = false
   #wantedStartOffset: Offset = 0
   /** An end of the source that the sink has not reached yet, and the time at which it was seen. */
   #goal: { readonly offset: Offset; readonly atMs: number } | undefined
@@ -71,6 +75,9 @@ export class FollowedPartition implements FollowedTopicPartition {
     const unsafeBelow = sink.endOffset > 0 && this.wasAwayTooLong(nowMs) ? sourceEndOffset : 0
     this.cursor = { sentOffset: sink.endOffset, fetchOffset, lastEpoch, unsafeBelow }
     this.sinkStartOffset = sink.startOffset
+    // Another process has copied these batches, and it may have met holes.
+    const seenOffset = this.copiedOffset ?? 0
+    if (this.of.isCompacted && sink.endOffset > seenOffset) this.holes.add(seenOffset, sourceEndOffset)
     this.#wantedStartOffset = Math.max(this.#wantedStartOffset, startOffset)
     this.#noteSourceEnd(sourceEndOffset, nowMs)
     this.noteCopied(sink.endOffset)
@@ -78,6 +85,7 @@ export class FollowedPartition implements FollowedTopicPartition {
 
   noteCopied(endOffset: Offset): void {
     this.copiedOffset = endOffset
+    this.holes.noteCopied(endOffset)
     if (this.#goal === undefined || endOffset < this.#goal.offset) return
     this.caughtUpMs = this.#goal.atMs
     this.#goal = undefined
@@ -118,12 +126,15 @@ export class FollowedPartition implements FollowedTopicPartition {
       const reason = 'The source was compacted while the copy was behind for longer than delete.retention.ms'
       return this.#stopped({ cause: 'missed-tombstones', reason })
     }
+    // Whatever the topic's policy was at the last look: it may have changed since.
+    this.holes.add(firstHole, highWatermark)
     cursor.sentOffset = endOffset
     cursor.fetchOffset = endOffset
     cursor.lastEpoch = lastEpoch
     const { topic, partition } = this
     const followsDeletion = sentOffset > 0 && sentOffset < fetchOffset
-    return { topic, partition, fromOffset: sentOffset, endOffset, batches: bytes, followsDeletion }
+    const mayLackKeys = this.holes.wholeEndFrom(endOffset) > endOffset || firstHole < endOffset
+    return { topic, partition, fromOffset: sentOffset, endOffset, batches: bytes, followsDeletion, mayLackKeys }
   }
 
   #stopped(stop: Stop): undefined {

@@ -12,6 +12,7 @@ import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
+import { Chase } from './holes.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
 import { unconfirmedViewOf } from './view-confirmation.ts'
 
@@ -24,8 +25,18 @@ export interface FollowerOptions {
 }
 
 type PartitionProgress = Readonly<
-  Pick<FollowedPartition, 'topic' | 'partition' | 'copiedOffset' | 'sourceEndOffset' | 'caughtUpMs' | 'stop'>
+  Pick<FollowedPartition, 'topic' | 'partition' | 'copiedOffset' | 'sourceEndOffset' | 'caughtUpMs' | 'stop' | 'holes'>
 >
+
+/** The result of a wait for copies that lack no key. */
+export interface CaughtUp {
+  /** By `partitionName`: the offset that was asked for, or the later one at which a compacted partition is whole. */
+  readonly wholeEnds: ReadonlyMap<string, Offset>
+  /** The reasons, by topic. */
+  readonly failed: ReadonlyMap<string, string>
+}
+
+type Failure = 'stopped' | 'outrun'
 
 const fetchLimits = { maxWaitMs: 500, maxBytes: 4 * 1024 * 1024, partitionMaxBytes: 4 * 1024 * 1024 }
 /** A request costs both sides time for each partition, also for those that don't fit into the response. */
@@ -116,34 +127,55 @@ export class Follower {
 
   /** Resolves when the copies have reached the offsets, by `partitionName`. Throws if one stops, or nothing moves for a timeout. */
   async catchUp(ends: ReadonlyMap<string, Offset>): Promise<void> {
-    await this.#waitFor(ends, (_topic, reason) => {
-      throw new MirrorError(reason)
-    })
+    await this.#waitFor(ends, (_each, offset) => offset, ['stopped'])
   }
 
-  /** Like `catchUp`, but the other topics go on. Returns the reasons of those that failed, by topic. */
-  async tryCatchUp(ends: ReadonlyMap<string, Offset>): Promise<ReadonlyMap<string, string>> {
-    return await this.#waitFor(ends, () => undefined)
+  /**
+   * For a source that is still being written: a compacted partition goes on until it lacks no key, as `holes.ts` explains.
+   * A topic that fails holds up no other. The failures in `fatal` are thrown instead.
+   */
+  async catchUpWhole(ends: ReadonlyMap<string, Offset>, fatal: readonly Failure[] = []): Promise<CaughtUp> {
+    return await this.#waitFor(ends, ({ holes }, offset) => holes.wholeEndFrom(offset), fatal)
+  }
+
+  /** The copies of these topics get no batch that is fetched from now on. */
+  freeze(topics: ReadonlySet<string>): void {
+    for (const each of this.#partitions.values()) {
+      if (!topics.has(each.topic)) continue
+      each.isFrozen = true
+      each.cursor = undefined
+    }
   }
 
   async #waitFor(
     ends: ReadonlyMap<string, Offset>,
-    onFailed: (topic: string, reason: string) => void,
-  ): Promise<ReadonlyMap<string, string>> {
+    goalFrom: (each: PartitionProgress, offset: Offset) => Offset,
+    fatal: readonly Failure[],
+  ): Promise<CaughtUp> {
     const { platform, timeoutMs } = this.#options.source
     const failed = new Map<string, string>()
-    const fail = ({ topic }: TopicPartition, reason: string) => {
-      onFailed(topic, reason)
+    const fail = ({ topic }: TopicPartition, reason: string, failure: Failure = 'stopped') => {
+      if (fatal.includes(failure)) throw new MirrorError(reason)
       if (!failed.has(topic)) failed.set(topic, reason)
     }
+    const goalOf = (each: PartitionProgress) => goalFrom(each, ends.get(partitionName(each))!)
+    const chases = new Map<PartitionProgress, Chase>()
+    let wholeEnds: Map<string, Offset>
     let moved = { sum: -1, atMs: 0 }
     for (;;) {
       this.requireRunning()
       const awaited = this.partitions.filter((each) => ends.has(partitionName(each)) && !failed.has(each.topic))
       for (const each of awaited)
         if (each.stop) fail(each, `${partitionName(each)} cannot be copied: ${each.stop.reason}`)
-      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < ends.get(partitionName(each))!)
-      if (behind.length === 0) break
+      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < goalOf(each))
+      if (behind.length === 0) {
+        wholeEnds = new Map(awaited.map((each) => [partitionName(each), goalOf(each)]))
+        break
+      }
+      for (const each of behind) {
+        if (!chases.has(each)) chases.set(each, new Chase(ends.get(partitionName(each))!))
+        if (!chases.get(each)!.goesOn(each.copiedOffset ?? -1, goalOf(each))) fail(each, outrunText(each), 'outrun')
+      }
       // Only these count: a busy partition that has caught up must not hide one that stands still.
       const sum = behind.reduce((total, { copiedOffset = -1 }) => total + copiedOffset + 2, 0)
       if (sum !== moved.sum) moved = { sum, atMs: platform.clock.monotonic() }
@@ -154,7 +186,7 @@ export class Follower {
       await pause(platform.timers, pollMs, { keepsAlive: true })
     }
     await this.#trim()
-    return failed
+    return { wholeEnds, failed }
   }
 
   async #run(): Promise<void> {
@@ -209,7 +241,9 @@ export class Follower {
   /** Puts the partitions that are in no loop into their leader's. */
   async #admit(): Promise<void> {
     const { source } = this.#options
-    const idle = [...this.#partitions.values()].filter((each) => each.stop === undefined && !this.#busy.has(each))
+    const idle = [...this.#partitions.values()].filter(
+      (each) => each.stop === undefined && !each.isFrozen && !this.#busy.has(each),
+    )
     if (idle.length === 0) return
     source.forgetTopics()
     await source.refresh([...new Set(idle.map(({ topic }) => topic))])
@@ -220,7 +254,7 @@ export class Follower {
       try {
         const point = points?.get(partitionName(each))
         if (point instanceof Error) throw point
-        if (this.#partitions.get(partitionName(each)) !== each) continue
+        if (this.#partitions.get(partitionName(each)) !== each || each.isFrozen) continue
         if (point !== undefined && 'cause' in point) {
           this.#halt(each, point)
           continue
@@ -388,6 +422,11 @@ export class Follower {
     each.stop = stop
     this.#options.onStopped(each, stop)
   }
+}
+
+function outrunText(topicPartition: TopicPartition): string {
+  const cause = `${partitionName(topicPartition)} is written and compacted faster than it is copied, so its copy may lack keys`
+  return `${cause}. Use a faster link, or set min.compaction.lag.ms in the source to more than a copy takes`
 }
 
 /** The first members that are known to be behind, if there are so many that the others can wait. */

@@ -3,6 +3,7 @@
  * backup or set-aside logs. On the way back of a move the two clusters keep these names, although the records flow back.
  *
  *   follower.ts         fetches a source's batches for a `BatchSink`; resume-point.ts decides where it goes on
+ *   holes.ts            decides where the copy of a compacted partition may end
  *   target-log.ts       the sink that appends them to a target at their offsets; partition-writer.ts feeds it from files
  *   source-topics.ts    describes topics; target-topics.ts creates their copies, with the `mirror.*` settings
  *   close-topics.ts     stops the producers of a topic that exists already, and proves that none has written since its check
@@ -72,7 +73,7 @@ export {
   type Stop,
 } from './resume-point.ts'
 export { checkNoWorkers, restoreGroups, type SavedGroups } from './saved-groups.ts'
-export { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
+export { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand, targetsOf } from './schedules.ts'
 export {
   activeShareGroups,
   readShareGroups,

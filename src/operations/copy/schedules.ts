@@ -15,6 +15,12 @@ export function isScheduleTopic({ own }: Pick<DescribedTopic, 'own'>): boolean {
   return scheduleTargetOf(own) !== undefined
 }
 
+/** The topics among `all` to which `schedules` deliver. */
+export function targetsOf<Topic extends DescribedTopic>(schedules: readonly Topic[], all: readonly Topic[]): Topic[] {
+  const names = new Set(schedules.map(({ own }) => scheduleTargetOf(own)))
+  return all.filter(({ name }) => names.has(name))
+}
+
 export function resumeCommand(topic: string): string {
   return suggested`rookery configs alter topic ${topic} --delete ${pausedKey}`
 }

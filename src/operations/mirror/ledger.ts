@@ -16,6 +16,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/engine/index.ts'
+import type { TopicPartition } from '../../foundation/base/index.ts'
 import { copiedLetters as letters, sourceDeletedEntry } from '../../foundation/config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import { isOfTopic, mirrorKeys, promotionFence, setTopicSettings } from '../copy/index.ts'
@@ -28,6 +29,21 @@ export interface Scope {
 
 /** An older client reads a setting as a string of at most 32,767 bytes. */
 const maxEntriesOfTopic = 3000
+
+/**
+ * Begins an entry that ends with a partition's number: compaction was ahead of that partition's copy, so it may lack keys. The
+ * entry has the letter of a topic's settings, so mirrors of earlier releases leave it on its topic, or drop it.
+ */
+const lacksKeysPrefix = `${letters.topicSettings}opic-lacks-keys-`
+
+/** The partitions of a copy that may lack keys, as far as its mirrors have noted that. */
+export function partitionsLackingKeys({ own }: DescribedTopic): number[] {
+  const entries = own.get(mirrorKeys.copied)?.split(',') ?? []
+  const numbers = entries.flatMap((entry) =>
+    entry.startsWith(lacksKeysPrefix) ? Number(entry.slice(lacksKeysPrefix.length)) : [],
+  )
+  return numbers.sort((left, right) => left - right)
+}
 
 export class Ledger {
   readonly #target: Cluster
@@ -42,6 +58,7 @@ export class Ledger {
   #holders = new Map<string, string[]>()
   /** The entries that this process has added itself, as `<topic> <entry>`. They cannot be forged. */
   readonly #added = new Set<string>()
+  #saving: Promise<unknown> = Promise.resolve()
 
   constructor(target: Cluster, isStored: boolean) {
     this.#target = target
@@ -98,8 +115,24 @@ export class Ledger {
     }
   }
 
+  /** Returns true if a `save` is needed. */
+  setLacksKeys({ topic, partition }: TopicPartition, lacksKeys: boolean): boolean {
+    const entry = `${lacksKeysPrefix}${partition}`
+    if (lacksKeys) this.#entriesOf(topic).add(entry)
+    else this.#entriesOf(topic).delete(entry)
+    const stored = this.#stored.get(topic)
+    return this.#isStored && stored !== undefined && `${stored},`.includes(`${entry},`) !== lacksKeys
+  }
+
   /** Entries beyond `maxEntriesOfTopic` are not stored. Later commands cannot remove what those stand for, and a promotion names it. */
-  async save(): Promise<void> {
+  save(): Promise<void> {
+    // In turn, or an older value could arrive last.
+    const saving = this.#saving.then(() => this.#write())
+    this.#saving = saving.catch(() => undefined)
+    return saving
+  }
+
+  async #write(): Promise<void> {
     if (!this.#isStored) return
     // A claim stays on its topic. On another one it would pass for the claim of that topic's owners.
     const isClaim = (entry: string) => this.#holders.has(entry) && !this.#added.has(` ${entry}`)
@@ -130,7 +163,9 @@ export class Ledger {
   }
 
   #others(scope: Scope, ids: Iterable<string>): string[] {
-    const own = [...this.#entriesOf(scope.topic)].filter((entry) => entry[0] === letters[scope.kind])
+    const own = [...this.#entriesOf(scope.topic)].filter(
+      (entry) => entry[0] === letters[scope.kind] && !entry.startsWith(lacksKeysPrefix),
+    )
     if (own.length === 0) return own
     const kept = new Set([...ids].map((id) => this.#entryOf(scope, id)))
     return own.filter((entry) => !kept.has(entry))

@@ -1,11 +1,11 @@
 import type { Cluster } from '../../client/engine/index.ts'
 import { connectionFaultText, RequestRefusedError, type WriteFence } from '../../client/engine/index.ts'
 import { metadataVersion } from '../../control-plane/metadata/index.ts'
-import { messageOf, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import { messageOf, partitionName, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
 import { topicStateKeys } from '../../foundation/config/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
-import type { CopiedGroups } from '../copy/index.ts'
+import type { BatchSink, Chunk, ChunkResult, CopiedGroups } from '../copy/index.ts'
 import {
   checkReadable,
   checkTarget,
@@ -122,9 +122,15 @@ export class Mirror {
       return pair && { writer: pair.sourceId, ...policiesOf(pair.source.settings) }
     }
     const log = new TargetLog(target, writableOf, this.#fence)
+    const sink: BatchSink = {
+      keepsBatches: log.keepsBatches,
+      locate: (topicPartitions) => log.locate(topicPartitions),
+      append: (chunks) => this.#append(log, chunks),
+      deleteBefore: (cuts) => log.deleteBefore(cuts),
+    }
     this.follower = new Follower({
       source,
-      sink: log,
+      sink,
       onStopped: (topicPartition, stop) =>
         this.#notices.once(
           `${partitionName(topicPartition)} has stopped. ${stop.reason}. ${adviceFor(topicPartition, stop)}`,
@@ -134,6 +140,27 @@ export class Mirror {
           `${partitionName(topicPartition)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`,
         ),
     })
+  }
+
+  /** A forced promotion cannot ask the source or this process. So the target learns first that a copy is about to lack keys. */
+  async #append(log: TargetLog, chunks: readonly Chunk[]): Promise<readonly ChunkResult[]> {
+    const unnoted = chunks.filter((chunk) => chunk.mayLackKeys === true && this.#ledger.setLacksKeys(chunk, true))
+    try {
+      if (unnoted.length > 0) await this.#ledger.save()
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      if (isTransient(error))
+        return chunks.map(() => ({ ok: false, isRetriable: true, reason: connectionFaultText(error) }))
+      this.#notices.once(`A forced promotion will not know which compacted copies lack keys: ${error.message}`)
+    }
+    return await log.append(chunks)
+  }
+
+  async #noteWholeCopies(): Promise<void> {
+    const whole = this.follower.partitions.filter(
+      ({ copiedOffset, holes }) => copiedOffset !== undefined && !holes.areOpen,
+    )
+    if (whole.filter((each) => this.#ledger.setLacksKeys(each, false)).length > 0) await this.#ledger.save()
   }
 
   /** The selected topics of the source, as of the last look. */
@@ -208,7 +235,8 @@ export class Mirror {
     const groupsProblem = copiedWith[topics.view].groups
       ? await this.#syncGroups(topics.hasCopiedSettings ? 'settings' : 'offsets').then(() => undefined, problemIn)
       : 'Groups are not copied, because too few brokers of the source answer'
-    return permissionsProblem ?? groupsProblem
+    const ledgerProblem = await this.#noteWholeCopies().then(() => undefined, problemIn)
+    return permissionsProblem ?? groupsProblem ?? ledgerProblem
   }
 
   /** Describes the topics if their layout has changed, or if their settings are due. Throws after an unconfirmed look. */

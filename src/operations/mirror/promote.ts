@@ -21,15 +21,17 @@
 
 import type { Cluster } from '../../client/engine/index.ts'
 import { RequestRefusedError, UnknownTopicError } from '../../client/engine/index.ts'
-import { suggested } from '../../foundation/base/index.ts'
+import { partitionName, suggested } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { CopiedGroups } from '../copy/index.ts'
 import {
   activeShareGroups,
+  type DescribedTopic,
   describeTopics,
   endOffsets,
   firstDifference,
+  isScheduleTopic,
   MirrorError,
   mirrorSettingsOf,
   type Opened,
@@ -39,11 +41,13 @@ import {
   resumeCommand,
   selectorOf,
   setMirrorState,
+  targetsOf,
   topicPartitionsOf,
   waitUntilQuiet,
 } from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, findingText, refuseProblems, warning } from './finding.ts'
+import { partitionsLackingKeys } from './ledger.ts'
 import { LiveGroups } from './live-groups.ts'
 import type { Mirror } from './mirror.ts'
 import { clusterFindings } from './permissions.ts'
@@ -169,19 +173,41 @@ function checkedLayoutOf(mirror: Mirror): string {
   )
 }
 
-/** Copies the records that the source has now, and opens the topics. The source's applications keep running. */
-export async function copyOnce(mirror: Mirror, clusters: Clusters): Promise<Promotion> {
+/**
+ * Copies the records that the source has now, and opens the topics. The source's applications keep running. The topics in
+ * `unfinishedTopics` may lack keys, and stay closed, so that another call can go on with them.
+ */
+export async function copyOnce(
+  mirror: Mirror,
+  clusters: Clusters,
+): Promise<Promotion & { readonly unfinishedTopics: readonly string[] }> {
+  const unfinished = new Map<string, string>()
+  const catchUp = async (topics: readonly DescribedTopic[]) => {
+    const ends = await endOffsets(clusters.source, topicPartitionsOf(topics))
+    for (const [name, reason] of (await mirror.follower.catchUpWhole(ends, ['stopped'])).failed)
+      unfinished.set(name, reason)
+  }
   const groups = await mirror.follower.whileRunning(async () => {
     await mirror.sync()
     // Before the ends, so that the output of each consumed record is copied too.
     const read = await mirror.readGroups()
-    const topicPartitions = topicPartitionsOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))
-    await mirror.follower.catchUp(await endOffsets(clusters.source, topicPartitions))
+    const topics = mirror.pairs.filter(isFollowing).map((pair) => pair.source)
+    await catchUp(topics)
+    // The targets come last, so that they have the delivery of each record that a schedule's copy has deleted.
+    const schedules = topics.filter(isScheduleTopic)
+    mirror.follower.freeze(new Set(schedules.map(({ name }) => name)))
+    const targets = targetsOf(schedules, topics).filter((topic) => !isScheduleTopic(topic))
+    if (targets.length > 0) await catchUp(targets)
     return await mirror.copyGroups(read, 'settings')
   })
   const findings = await leftOutOf(mirror, clusters)
-  const leftOut = [...mirror.blocked.values(), ...findings.map(findingText)]
-  return { ...(await closeAll(mirror, clusters.target, 'pause-schedules')), groups, leftOut, findings }
+  const closed = [...unfinished].map(
+    ([name, reason]) => `Topic ${name} is unfinished, and stays read-only until this command succeeds. ${reason}`,
+  )
+  const leftOut = [...closed, ...mirror.blocked.values(), ...findings.map(findingText)]
+  const unfinishedTopics = [...unfinished.keys()]
+  const opened = await closeAll(mirror, clusters.target, 'pause-schedules', unfinishedTopics)
+  return { ...opened, groups, leftOut, findings, unfinishedTopics }
 }
 
 async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<Finding[]> {
@@ -219,11 +245,33 @@ export async function forcePromotion(target: Cluster, patterns: readonly string[
   const unknown = patterns.find((name) => !name.includes('*') && !copies.some((topic) => topic.name === name))
   if (unknown !== undefined) throw new MirrorError(`This cluster has no mirrored topic ${unknown}`)
   if (copies.length === 0) throw new MirrorError('This cluster has no such mirrored topics')
-  return { ...(await openCopies(target, copies, 'pause-schedules')), groups: null, leftOut: [], findings: [] }
+  // A running mirror may add a note until it is fenced, and the promotion then removes the notes.
+  const open = copies.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted').map(({ name }) => name)
+  await setMirrorState(target, open, 'closing')
+  const noted = new Map(
+    (await describeTopics(target, (name) => open.includes(name))).topics.map((each) => [each.name, each]),
+  )
+  const findings = copies.flatMap((topic) => lackingKeysFindings(noted.get(topic.name) ?? topic))
+  const opened = await openCopies(target, copies, 'pause-schedules')
+  return { ...opened, groups: null, leftOut: findings.map(findingText), findings }
 }
 
-async function closeAll(mirror: Mirror, target: Cluster, mode?: 'pause-schedules'): Promise<Opened> {
-  const pairs = mirror.pairs.filter((pair) => isFollowing(pair) || pair.relation === 'closing')
+function lackingKeysFindings(copy: DescribedTopic): Finding[] {
+  const names = partitionsLackingKeys(copy).map((partition) => partitionName(copy.name, partition))
+  if (names.length === 0) return []
+  const effect = `Keys may be missing in ${names.join(', ')}, also old ones, because compaction in the source was ahead of the mirror`
+  return [warning('topic', copy.name, effect, 'Write the current values again, or restore the topic from a backup')]
+}
+
+async function closeAll(
+  mirror: Mirror,
+  target: Cluster,
+  mode?: 'pause-schedules',
+  unfinished: readonly string[] = [],
+): Promise<Opened> {
+  const pairs = mirror.pairs.filter(
+    (pair) => (isFollowing(pair) || pair.relation === 'closing') && !unfinished.includes(pair.name),
+  )
   const ids = new Set(pairs.map((pair) => pair.target!.topicId))
   const names = new Set(pairs.map(({ name }) => name))
   // The mirror has changed their settings since it last looked.

@@ -64,6 +64,8 @@ export interface SnapshotTopic {
   /** As `key=value`. Format 1 lacks this field and the next. */
   readonly skippedSettings?: readonly string[]
   readonly replicationFactor?: number
+  /** Compaction has taken no key from `partitions`. Releases up to 0.12 did not see to that, and lack this field. */
+  readonly hasAllKeys?: boolean
   readonly partitions: readonly PartitionRange[]
 }
 
