@@ -93,7 +93,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const { platform, logger, localId, brokerEpoch, quotas } = options
     this.#options = options
     this.#appendTimers = new SharedTimers(options.platform)
-    this.#firstBatches = new FirstBatches(platform.clock)
+    this.#firstBatches = new FirstBatches(
+      platform.clock,
+      (topic) => options.topicConfig(topic, this.#image!).maxMessageBytes,
+    )
     this.#isrChanges = new IsrChanges(options.askForIsrs, platform.timers, logger)
     this.#fetchers = new Fetchers({
       platform,

@@ -36,6 +36,26 @@ test('a second batch does not overtake a first one that is too large, and that i
     expect(await s.stored(1, 't')).toBe(`${a} ${b} c e`)
   }))
 
+test('the batches behind a first one that is too large are stored in order at their retry, if its producer gives it up', () =>
+  onStage({ brokerIds: [1] }, async (s) => {
+    const producer = await s.newProducer()
+    await s.create('t', [1], { 'max.message.bytes': '200' })
+    const large = `${'a'.repeat(80)} ${'b'.repeat(80)}`
+    const batches = { 0: large, 2: large, 4: 'c', 5: 'd' }
+    const send = async (...sequences: (keyof typeof batches)[]) => {
+      const errors: string[] = []
+      for (const baseSequence of sequences)
+        errors.push(await s.produce('t', batches[baseSequence], { producer, baseSequence }))
+      return errors
+    }
+    const [tooLarge, retry] = ['MESSAGE_TOO_LARGE', 'NOT_ENOUGH_REPLICAS']
+    expect(await send(0, 2, 4, 5)).toEqual([tooLarge, tooLarge, retry, retry])
+    // The responses were lost, so the producer has not given up anything yet.
+    expect(await send(0, 2, 4, 5)).toEqual([tooLarge, tooLarge, retry, retry])
+    expect(await send(5, 4, 5)).toEqual([retry, 'NONE', 'NONE'])
+    expect(await s.stored(1, 't')).toBe('c d')
+  }))
+
 test.each([1, 3])('with %i threads, no batch waits for a refused one that another leader has taken', (threadCount) =>
   onStage({ voterIds: [4], threadCount }, async (s) => {
     const [at, producer] = [await s.connect(1), await s.newProducer()]

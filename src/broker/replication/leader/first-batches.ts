@@ -12,6 +12,9 @@
  * Demanding sequence 0 from every unknown producer would be simpler. But it would break each producer that goes on after a long
  * pause. Only refusals after which a client sends the batch again are remembered, so that nothing waits for a batch that never
  * comes.
+ *
+ * A batch that is too large lies in between. Java's producer divides it and keeps its sequences, and the others give it up. The
+ * broker doesn't guess which it is: it refuses B once. Java then sends the parts of A, and the others send B again, which is stored.
  */
 import { maxTopicLength, type ProducerId, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Clock, HeapClient } from '../../../foundation/platform/index.ts'
@@ -27,8 +30,10 @@ interface SentBatch extends TopicPartition {
 
 export class FirstBatches {
   readonly #refused: RefusedProducers
+  readonly #maxBatchBytesOf: (topic: string) => number
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, maxBatchBytesOf: (topic: string) => number = () => Number.POSITIVE_INFINITY) {
+    this.#maxBatchBytesOf = maxBatchBytesOf
     this.#refused = new RefusedProducers(clock)
   }
 
@@ -37,10 +42,10 @@ export class FirstBatches {
     return this.#refused.isEmpty
   }
 
-  /** The batch gets an error after which its producer sends it again. */
-  onRefused(batch: SentBatch): void {
+  /** The batch gets an error after which its producer sends it again. With `mayBeFinal`, only some producers do. */
+  onRefused(batch: SentBatch, mayBeFinal = false): void {
     const view = viewIfUnknown(batch)
-    if (view !== undefined) this.#refused.add(keyOf(batch, view), view, batch.client)
+    if (view !== undefined) this.#refused.add(keyOf(batch, view), view, batch.client, mayBeFinal)
   }
 
   /** True if the batch must be refused too, because it would overtake a refused one. */
@@ -49,9 +54,14 @@ export class FirstBatches {
     if (view === undefined) return false
     const key = keyOf(batch, view)
     const overtakes = this.#refused.mayOvertake(key, view, batch.client)
-    if (overtakes) this.#refused.add(key, view, batch.client)
-    else this.#refused.remove(key)
-    return overtakes
+    if (!overtakes) {
+      this.#refused.remove(key)
+      return false
+    }
+    // The log refuses this one anyway. Told to retry first, each such batch would cost those behind it one more retry.
+    if (view.sizeBytes > this.#maxBatchBytesOf(batch.topic)) return false
+    this.#refused.add(key, view, batch.client)
+    return true
   }
 }
 

@@ -18,10 +18,9 @@ const passingRefusals: ReadonlySet<string> = new Set<Extract<AppendOutcome, { ok
   'topic-promoting',
 ])
 
-/** True if the producer sends the refused records again. Java's producer divides a batch that is too large, and keeps its sequences. */
-function comesAgain(reason: string, records: Buffer): boolean {
-  if (reason !== 'message-too-large') return passingRefusals.has(reason)
-  return records.length >= batchHeaderBytes && new BatchView(records).recordCount > 1
+/** True if a producer may divide the refused batch, and send its parts with the same sequences. */
+function mayComeDivided(reason: string, records: Buffer): boolean {
+  return reason === 'message-too-large' && records.length >= batchHeaderBytes && new BatchView(records).recordCount > 1
 }
 
 /**
@@ -149,8 +148,10 @@ export class PendingAppends implements OffsetWaiter {
     partition?: Partition,
   ): AppendOutcome {
     const { client } = this.#settings
-    if (!outcome.ok && target !== undefined && client !== undefined && comesAgain(outcome.reason, records))
-      this.#firstBatches?.onRefused({ ...target, records, client, log: partition?.log })
+    if (outcome.ok || target === undefined || client === undefined) return outcome
+    const mayBeFinal = mayComeDivided(outcome.reason, records)
+    if (mayBeFinal || passingRefusals.has(outcome.reason))
+      this.#firstBatches?.onRefused({ ...target, records, client, log: partition?.log }, mayBeFinal)
     return outcome
   }
 

@@ -10,6 +10,9 @@ interface Refusal {
   readonly producerEpoch: number
   readonly baseSequence: number
   readonly atMs: number
+  readonly mayBeFinal: boolean
+  /** The lowest sequence among the later batches that were told to retry since this refusal. */
+  lowestBehind: number
 }
 
 /**
@@ -45,19 +48,30 @@ export class RefusedProducers {
   mayOvertake(key: string, view: BatchView, client: HeapClient): boolean {
     if (view.baseSequence === 0) return false
     const first = this.#firstOf(key, view)
-    if (first !== undefined) return view.baseSequence > first.baseSequence
+    if (first !== undefined) {
+      // A producer retries in order. So if the next batch is back first, the producer has given up the one before it.
+      const isGivenUp = first.mayBeFinal && view.baseSequence === first.lowestBehind
+      return view.baseSequence > first.baseSequence && !isGivenUp
+    }
     return this.#droppedMs.size > 0 && this.#isRecent(this.#droppedMs.get(clientNameOf(client)))
   }
 
-  add(key: string, view: BatchView, client: HeapClient): void {
+  /** `mayBeFinal`: some producers send the batch again after this refusal, and others don't. */
+  add(key: string, view: BatchView, client: HeapClient, mayBeFinal = false): void {
     const { producerEpoch, baseSequence } = view
-    if (baseSequence > (this.#firstOf(key, view)?.baseSequence ?? baseSequence)) return
+    const first = this.#firstOf(key, view)
+    if (first !== undefined && baseSequence > first.baseSequence) {
+      if (!mayBeFinal) first.lowestBehind = Math.min(first.lowestBehind, baseSequence)
+      return
+    }
     this.#lastAddedMs = this.#clock.monotonic()
     const dropped = setNewest(this.#refusals, key, {
       client,
       producerEpoch,
       baseSequence,
       atMs: this.#lastAddedMs,
+      mayBeFinal,
+      lowestBehind: Number.POSITIVE_INFINITY,
     })
     if (dropped !== undefined) setNewest(this.#droppedMs, clientNameOf(dropped.client), dropped.atMs)
   }
