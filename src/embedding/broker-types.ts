@@ -66,8 +66,8 @@ export interface BrokerClock {
   /**
    * Advances the clock by `ms`, 0 or more. Scheduled records, retention, session timeouts, rebalances, and offset and
    * producer expiration run in time order, and long polls are answered. Resolves when that work and its file I/O are
-   * done; clients may not have reacted yet. Concurrent calls run in sequence. If busy clients slow a call so much
-   * that it would take over 30 s, their new requests wait for its end.
+   * done; clients may not have reacted yet. Concurrent calls run in sequence. The clock leaves a moment only when the
+   * running workers of `rookery/queue` have done the jobs that are due. If it gives up on them, it emits a warning.
    */
   advance(ms: number): Promise<void>
 }

@@ -11,7 +11,7 @@
  *   remote/              the same helpers for a broker in another process
  *   reset.ts             returns a broker or cluster to its state at the start, and keeps its connections
  *   fault-injection.ts   fails, delays or drops requests; injected-errors.ts puts the errors into answers
- *   manual-platform.ts   a platform with a clock that a test moves
+ *   manual-clock/        a clock that a test moves; manual-clock.ts says how a jump treats clients
  *   halting-platform.ts  a platform that a test pauses or kills like a process; turnstile.ts holds its events back
  *   test-threads.ts      several data threads in an embedded node, for Rookery's own tests only
  *
@@ -59,7 +59,7 @@ export type {
   WaitForRecordsOptions,
   WaitOptions,
 } from './helpers/types.ts'
-export { createManualPlatform } from './manual-platform.ts'
+export { createManualPlatform } from './manual-clock/manual-platform.ts'
 export { ResetError, type ResetOptions } from './reset.ts'
 export type { SchemaRegistryOption, WithSchemaRegistry } from './schema-registry.ts'
 export type { AllowedOperation, AllowRule, SecurityOptions, TlsOptions, UserOptions } from './security-options.ts'

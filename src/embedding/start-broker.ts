@@ -1,23 +1,21 @@
 import { resolve } from 'node:path'
-import { memoryRaftStorage, type NodeTime, raftStorageOnDisk, startNode, topicRequests } from '../broker/node/index.ts'
+import { memoryRaftStorage, raftStorageOnDisk, startNode, topicRequests } from '../broker/node/index.ts'
 import { parseConfig } from '../foundation/config/index.ts'
 import { createMemoryFiles, createRealPlatform, isDateFaked, type Platform } from '../foundation/platform/index.ts'
-import type { Broker, BrokerClock, BrokerOptions, BrokerWithClock, ManualClockOption } from './broker-types.ts'
+import type { Broker, BrokerOptions, BrokerWithClock, ManualClockOption } from './broker-types.ts'
 import { consoleOnDemand } from './console-on-demand.ts'
 import { groupRequests, setDeclaredGroups } from './declared-groups.ts'
 import { createDeclaredSecurity } from './declared-security.ts'
 import { embeddedDefaults } from './defaults.ts'
 import { FaultInjector } from './fault-injection.ts'
-import { knownOptions } from './helpers/arguments.ts'
 import { ConsumerFetches } from './helpers/consumer-fetches.ts'
 import { localBackend } from './helpers/local-backend.ts'
 import { Observation } from './helpers/observation.ts'
 import { ObservedBroker } from './helpers/observed-broker.ts'
 import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
-import { createManualPlatform } from './manual-platform.ts'
-import { checkNode, checkOptions, checkProtocol, optionError, shown, warnOfDataThreads } from './option-checks.ts'
-import { RequestHold } from './request-hold.ts'
+import { createManualClock } from './manual-clock/manual-clock.ts'
+import { checkNode, checkOptions, checkProtocol, warnOfDataThreads } from './option-checks.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -63,8 +61,9 @@ export async function openBroker(
   const inMemory = storage === 'memory'
   const real = platformOf(inMemory)
   const faults = new FaultInjector()
-  const hold = new RequestHold(faults, real.timers)
-  const { platform, time, clock } = timeOf(options.clock, real, hold)
+  const brokers: ObservedBroker[] = []
+  const manual = options.clock && createManualClock(options.clock, real, faults, () => brokers[0])
+  const { platform = real, time, clock, interceptor = faults } = manual ?? {}
   const givenPath = inMemory ? '/memory' : resolve(storage)
   // Validate before creating the folder, so that a refused start leaves nothing behind.
   const settings = (logDir: string) =>
@@ -90,9 +89,8 @@ export async function openBroker(
   const removeFolder = async () => await temporary?.remove()
   try {
     const parsed = settings(dataPath)
-    const brokers: ObservedBroker[] = []
     const observation = new Observation({ brokers: () => brokers, platform })
-    const fetches = new ConsumerFetches(hold, observation.onChange)
+    const fetches = new ConsumerFetches(interceptor, observation.onChange)
     let resets!: Resets
     const { dataThreads, managers } = threadHook()(platform, {
       time,
@@ -172,26 +170,3 @@ function platformOf(inMemory: boolean): Platform {
 
 /** `log.message.timestamp.after.max.ms` that lets every timestamp pass. */
 const anyDistance = String(2n ** 63n - 1n)
-
-/** The node's platform and, with a manual clock, its time sources. */
-function timeOf(
-  option: ManualClockOption | undefined,
-  real: Platform,
-  hold: RequestHold,
-): {
-  readonly platform: Platform
-  readonly time?: NodeTime
-  readonly clock?: BrokerClock
-} {
-  if (option === undefined) return { platform: real }
-  const startMs = option === 'manual' ? real.clock.now() : Number(knownOptions('clock', option).startAt)
-  const { platform, still, running, advance, waitFor } = createManualPlatform(real, startMs)
-  const clock: BrokerClock = {
-    now: () => still.clock.now(),
-    advance: async (ms) => {
-      if (Number.isFinite(ms) && ms >= 0) return await hold.during(() => advance(ms), ms, still.clock)
-      throw optionError(`advance: ${shown(ms)} ms: expected 0 or more`)
-    },
-  }
-  return { platform, time: { rules: still, waits: running, onWork: waitFor }, clock }
-}

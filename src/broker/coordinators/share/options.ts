@@ -11,7 +11,10 @@ import type { PartitionStore } from '../runtime/index.ts'
 export interface ShareOptions {
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'offload'>
   /** Drives record locks and timestamps. */
-  readonly ruleTime: Time
+  readonly ruleTime: Time & {
+    /** The monotonic time at which a lock ends that begins now. A clock that jumps has it. By default the duration is added. */
+    readonly lockEndMs?: (durationMs: number) => number
+  }
   /** Drives long polls. */
   readonly waitTime: Time
   readonly logger: Logger

@@ -16,7 +16,7 @@ import type { ShareOptions } from './options.ts'
 import type { SharePartitionCounts, SharePartitionKey, ShareStateResult } from './ports.ts'
 import type { ShareProbe } from './probe.ts'
 import { batchesOf, type Delivery, type ResponseBudget, selectRecords } from './record-selection.ts'
-import type { Acknowledgement, DeliveryRules, SharePartition } from './share-partition.ts'
+import type { Acknowledgement, DeliveryRules, SharePartition, UnfinishedRange } from './share-partition.ts'
 import { refused } from './state-calls.ts'
 import type { StateClient } from './state-client.ts'
 import { WatchCalls } from './watch-calls.ts'
@@ -136,6 +136,18 @@ export class PartitionLeader {
     return { ...this.key, topic, startOffset, lag, acquired: acquiredCount, longestLockMs, ...totals, ...jobTotals }
   }
 
+  /** The offsets that are being worked on, or that wait only for a consumer. */
+  get due(): UnfinishedRange[] {
+    const { sharePartitionMaxRecordLocks, shareIsolationLevel } = this.#settings
+    const { endOffset: firstOffset, unfinished } = this.#state
+    const due = unfinished.filter(({ state }) => state !== 'postponed')
+    const endOffset = this.#replica.endOffsetFor(shareIsolationLevel === 'read_committed' ? 'stable' : 'committed')
+    const isEmpty = firstOffset === this.#emptyRead.fromOffset && endOffset === this.#emptyRead.endOffset
+    const isFull = due.length === 0 && this.#state.room(sharePartitionMaxRecordLocks) <= 0
+    if (endOffset <= firstOffset || isEmpty || isFull) return due
+    return [...due, { firstOffset, lastOffset: endOffset - 1, state: 'available', deliveryCount: 0, acquiredMs: 0 }]
+  }
+
   /** More of the log is readable, the replica's role has changed, or records were freed. */
   onChanged(): void {
     if (this.#isWakeDue) return
@@ -199,7 +211,7 @@ export class PartitionLeader {
     if (first === undefined) this.#emptyRead = next
     else if (!first.isControl) this.#bytesPerRecord = first.sizeBytes / (first.lastOffsetDelta + 1)
     const nowMs = this.#nowMs
-    const deadlineMs = nowMs + settings.shareRecordLockDurationMs
+    const deadlineMs = this.#lockEndMs(settings.shareRecordLockDurationMs)
     this.#state.acquire(acquired, memberId, nowMs, deadlineMs)
     for (const chunk of chunks) delivery.chunks.push(chunk)
     for (const records of acquired) delivery.acquired.push(records)
@@ -302,7 +314,7 @@ export class PartitionLeader {
     if (last !== undefined && last.lastOffset >= this.#replica.highWatermark) {
       return refused('INVALID_REQUEST', `Offset ${last.lastOffset} is beyond the end of the queue`)
     }
-    const deadlineMs = this.#nowMs + shareRecordLockDurationMs
+    const deadlineMs = this.#lockEndMs(shareRecordLockDurationMs)
     const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs, this.#delays.now)
     if (refusal !== undefined) return refused(refusal.error, refusal.message)
     this.#parts.probe.countAcknowledged(acknowledgements)
@@ -345,6 +357,10 @@ export class PartitionLeader {
     this.#writeWaiters.clear()
     for (const taker of this.takers) taker.wake()
     this.#parts.onClosed(this)
+  }
+
+  #lockEndMs(durationMs: number): number {
+    return this.#parts.ruleTime.lockEndMs?.(durationMs) ?? this.#nowMs + durationMs
   }
 
   /** One timer serves all locks. It is not moved when a lock ends early. */

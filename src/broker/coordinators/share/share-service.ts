@@ -14,6 +14,7 @@ import type {
   ShareStateAdmin,
 } from './ports.ts'
 import type { AcknowledgeRequest, FetchRequest, ShareAnswer } from './requests.ts'
+import type { UnfinishedRange } from './share-partition.ts'
 import type { ShareParts } from './share-parts.ts'
 import type { StateCall, StateInput, StateResult } from './state-calls.ts'
 
@@ -140,6 +141,11 @@ export class ShareService implements ShareObserver {
     const leaders = this.#parts?.leaders
     if (leaders?.get(key)?.takers.size === 0) await leaders.check(key)
     return leaders?.get(key)?.counts
+  }
+
+  /** See `PartitionLeader.due`. Undefined unless this broker has the share partition loaded. */
+  dueOf(key: SharePartitionKey): readonly UnfinishedRange[] | undefined {
+    return this.#parts?.leaders.get(key)?.due
   }
 
   /** See `PartitionLeaders.survey`. */

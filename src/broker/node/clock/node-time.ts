@@ -1,8 +1,9 @@
 import type { Clock, Platform, Time } from '../../../foundation/platform/index.ts'
+import type { ShareOptions } from '../../coordinators/share/index.ts'
 
 export interface NodeTime {
   /** Time for record ages and timestamps, retention, sessions, rebalances, and offset and producer expiration. */
-  readonly rules: Time
+  readonly rules: ShareOptions['ruleTime']
   /** Long polls and other waits of clients, who measure them with their own clocks. */
   readonly waits: Time
   /** Keeps `rules` from moving on until `work` has ended, or has taken too long. */

@@ -1,5 +1,5 @@
 import { isPromise } from 'node:util/types'
-import { deferred } from '../foundation/base/index.ts'
+import { deferred } from '../../foundation/base/index.ts'
 import {
   type Clock,
   type FileHandle,
@@ -8,25 +8,33 @@ import {
   type Time,
   type Timer,
   type Timers,
-} from '../foundation/platform/index.ts'
+} from '../../foundation/platform/index.ts'
 
 /** A platform with real I/O, and clocks that a test advances. */
 export interface ManualPlatform {
   /** Real, its time included; calls to files and workers are counted, so that `advance` can wait for them. */
   readonly platform: Platform
-  /** Moves only with `advance`. Its `defer` runs in real turns of the loop. */
-  readonly still: Time
+  /**
+   * Moves only with `advance`. Its `defer` runs in real turns of the loop. A lock that begins during an advance outlasts it,
+   * because its holder has a real clock, and could not renew it in time.
+   */
+  readonly still: Time & { lockEndMs(durationMs: number): number }
   /** Runs in real time and also jumps with `advance`. For waits of clients, which have their own clocks. */
   readonly running: Time
   /**
    * Advances both clocks by `ms`, 0 or more. Due timers run in time order, ties in the order they were set. After each
    * instant it waits for pending file and worker calls and their continuations. Concurrent calls run in sequence.
    * A timer of `running` that is set meanwhile runs at the end, if it is due by then. Rejects if a timer throws.
+   *
+   * `beforeStep` gets the distance to the next instant, and whether that is the last. If it returns a promise, the clocks stand
+   * until that has resolved, and then it is asked again.
    */
-  advance(ms: number): Promise<void>
+  advance(ms: number, beforeStep?: BeforeStep): Promise<void>
   /** Makes `advance` wait for `work` as for a file call, but at most `maxWorkMs` of real time. */
   waitFor(work: Promise<void>): void
 }
+
+export type BeforeStep = (stepMs: number, isLast: boolean) => Promise<void> | undefined
 
 /** Work that is stuck must not hang a test. */
 const maxWorkMs = 10_000
@@ -45,7 +53,7 @@ export function createManualPlatform(real: Platform, startMs: number): ManualPla
       calls.end()
     })
   }
-  return { platform, still: time.still, running: time.running, advance: (ms) => time.advance(ms), waitFor }
+  return { platform, still: time.still, running: time.running, advance: time.advance.bind(time), waitFor }
 }
 
 /** Counts pending calls. */
@@ -111,7 +119,7 @@ interface Waiting {
 }
 
 class ManualTime {
-  readonly still: Time
+  readonly still: ManualPlatform['still']
   readonly running: Time
   readonly #real: Platform
   readonly #calls: CallCount
@@ -124,12 +132,17 @@ class ManualTime {
   #postponed: Set<Waiting> | undefined
   /** How far both clocks were moved. */
   #movedMs = 0
+  /** The value of `#movedMs` at which the latest advance ends. */
+  #endMs = 0
   #lastAdvance: Promise<void> = Promise.resolve()
 
   constructor(real: Platform, startMs: number, calls: CallCount) {
     this.#real = real
     this.#calls = calls
-    this.still = this.#time({ now: () => Math.floor(startMs + this.#movedMs), monotonic: () => this.#movedMs })
+    this.still = {
+      ...this.#time({ now: () => Math.floor(startMs + this.#movedMs), monotonic: () => this.#movedMs }),
+      lockEndMs: (durationMs) => (this.#movedMs + durationMs > this.#endMs ? this.#movedMs : this.#endMs) + durationMs,
+    }
     this.running = this.#time(
       {
         now: () => Math.floor(real.clock.now() + this.#movedMs),
@@ -139,20 +152,28 @@ class ManualTime {
     )
   }
 
-  advance(ms: number): Promise<void> {
-    const advanced = this.#lastAdvance.then(() => this.#advance(ms))
+  advance(ms: number, beforeStep?: BeforeStep): Promise<void> {
+    const advanced = this.#lastAdvance.then(() => this.#advance(ms, beforeStep))
     this.#lastAdvance = advanced.catch(() => undefined)
     return advanced
   }
 
-  async #advance(ms: number): Promise<void> {
-    await this.#calls.settled(this.#real.timers)
+  async #advance(ms: number, beforeStep: BeforeStep | undefined): Promise<void> {
     const endMs = this.#movedMs + ms
+    this.#endMs = endMs
+    await this.#calls.settled(this.#real.timers)
     this.#postponed = new Set()
     try {
-      for (let nextMs = this.#nextMoment(); nextMs <= endMs; nextMs = this.#nextMoment()) {
-        this.#movedMs = Math.max(this.#movedMs, nextMs)
-        this.#runDue()
+      for (;;) {
+        const nextMs = this.#nextMoment()
+        const stepMs = Math.min(nextMs, endMs) - this.#movedMs
+        const waiting = stepMs > 0 ? beforeStep?.(stepMs, nextMs >= endMs) : undefined
+        if (waiting !== undefined) await waiting
+        else if (nextMs > endMs) break
+        else {
+          this.#movedMs = Math.max(this.#movedMs, nextMs)
+          this.#runDue()
+        }
         await this.#calls.settled(this.#real.timers)
       }
     } finally {

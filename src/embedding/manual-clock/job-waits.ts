@@ -1,0 +1,170 @@
+/**
+ * Makes a jump of the manual clock wait until workers have done the jobs that are due.
+ *
+ * That wait needs an end: a handler may wait for the test itself, or add jobs for ever. Each limit below is a count, or a time
+ * in which the process had nothing to do. So a slow processor makes a jump longer, and doesn't change what runs in it.
+ * A jump that reaches a limit goes on without those jobs, and warns.
+ */
+import { counted } from '../../foundation/base/index.ts'
+import { type Platform, pause } from '../../foundation/platform/index.ts'
+import type { DueJobs, WorkedQueue, WorkedQueues } from './worked-queues.ts'
+
+/** A test that lets a lock expire on purpose waits this long, so it must stay well below a test's usual timeout of 5 s. */
+const maxStallMs = 2000
+const maxWaitMsPerMoment = 10_000
+const maxWaitMsPerJump = 30_000
+/** The jobs that a jump waits for in addition to those that exist at its start. A job for each minute of a day fits. */
+const maxNewJobs = 2000
+const maxRetries = 200
+
+/**
+ * Backoffs have a random part, so 1,000 retries are due at 1,000 moments, and their handlers would run one after the other.
+ * After this many waits, a jump takes the moments of one second together.
+ */
+const exactWaitCount = 100
+const coarseStepMs = 1000
+
+const pollMs = 1
+/** A poll that took longer shows a process that was blocked or stopped. Its handlers have not had that time. */
+const maxPollMs = 20
+/** Busy time counts a little, or a handler that hangs beside a client that never pauses would hold a jump for ever. */
+const busyShare = 0.2
+
+type WaitPlatform = Pick<Platform, 'clock' | 'timers' | 'loopTimes'>
+
+interface JobWaitParts {
+  readonly queues: Pick<WorkedQueues, 'all'>
+  readonly platform: WaitPlatform
+  readonly warn: (message: string) => void
+  /** By queue id: jobs that a jump has given up. Later jumps wait for them again only after a worker has retried them. */
+  readonly givenUp: Map<string, readonly DueJobs[]>
+}
+
+export class JobWaits {
+  readonly #parts: JobWaitParts
+
+  constructor(queues: JobWaitParts['queues'], platform: WaitPlatform, warn: JobWaitParts['warn']) {
+    this.#parts = { queues, platform, warn, givenUp: new Map() }
+  }
+
+  /** Call at the start of each jump. */
+  begin(): JumpWaits {
+    return new JumpWaits(this.#parts)
+  }
+}
+
+/** The waits of one jump. */
+class JumpWaits {
+  readonly #parts: JobWaitParts
+  /** By queue id: the greatest `addedCount` that the jump waits for. */
+  readonly #maxAddedCounts = new Map<string, number>()
+  /** The ids of the queues that this jump no longer waits for. */
+  readonly #abandoned = new Set<string>()
+  readonly #warnings = new Set<string>()
+  #waitCount = 0
+  #waitedMs = 0
+  /** The real time waited at this moment of the manual clock. */
+  #waitedHereMs = 0
+  /** The manual time since all due jobs were last done. */
+  #aheadMs = 0
+
+  constructor(parts: JobWaitParts) {
+    this.#parts = parts
+    const queues = parts.queues.all()
+    for (const queue of queues) this.#maxAddedCountOf(queue)
+    for (const id of parts.givenUp.keys()) if (!queues.some((each) => each.id === id)) parts.givenUp.delete(id)
+  }
+
+  /** See `ManualPlatform.advance`. */
+  beforeStep(stepMs: number, isLast: boolean): Promise<void> | undefined {
+    const mayRunAhead = !isLast && this.#waitCount >= exactWaitCount && this.#aheadMs + stepMs < coarseStepMs
+    if (!mayRunAhead && this.#awaited().length > 0) return this.#wait()
+    this.#aheadMs = mayRunAhead ? this.#aheadMs + stepMs : 0
+    this.#waitedHereMs = 0
+    return undefined
+  }
+
+  async #wait(): Promise<void> {
+    this.#waitCount++
+    this.#aheadMs = 0
+    /** By queue id: its due jobs as text, and the value of `#waitedMs` when they last changed. */
+    const changes = new Map<string, { readonly text: string; readonly atMs: number }>()
+    for (let queues = this.#awaited(); queues.length > 0; queues = this.#awaited()) {
+      for (const queue of queues) {
+        const text = JSON.stringify(queue.due)
+        if (changes.get(queue.id)?.text !== text) changes.set(queue.id, { text, atMs: this.#waitedMs })
+        this.#checkLimits(queue, this.#waitedMs - changes.get(queue.id)!.atMs)
+      }
+      const polledMs = await poll(this.#parts.platform)
+      this.#waitedMs += polledMs
+      this.#waitedHereMs += polledMs
+    }
+  }
+
+  #checkLimits(queue: WorkedQueue, stalledMs: number): void {
+    if (stalledMs >= maxStallMs) {
+      // A worker with a free slot can go on beside the handlers that hang.
+      const isBlocked = queue.due.some(({ isRunning }) => !isRunning)
+      this.#giveUp(queue, `no handler has begun or ended for ${maxStallMs / 1000} s`, isBlocked)
+    } else if (queue.addedCount > this.#maxAddedCountOf(queue)) {
+      this.#giveUp(queue, `over ${maxNewJobs} jobs were added during this call`, true)
+    } else if (this.#waitedHereMs >= maxWaitMsPerMoment) {
+      this.#giveUp(queue, `it has waited for handlers for ${maxWaitMsPerMoment / 1000} s at one moment`, true)
+    } else if (this.#waitedMs >= maxWaitMsPerJump) {
+      this.#giveUp(queue, `it has waited for handlers for ${maxWaitMsPerJump / 1000} s`, true)
+    }
+  }
+
+  #giveUp(queue: WorkedQueue, reason: string, isAbandoned: boolean): void {
+    const { givenUp } = this.#parts
+    givenUp.set(queue.id, [...(givenUp.get(queue.id) ?? []), ...queue.due])
+    if (isAbandoned) this.#abandoned.add(queue.id)
+    this.#warn(queue, reason)
+  }
+
+  /** The queues with due jobs that the jump waits for, each with only those jobs. */
+  #awaited(): WorkedQueue[] {
+    return this.#parts.queues.all().flatMap((queue) => {
+      if (this.#abandoned.has(queue.id)) return []
+      const givenUp = this.#parts.givenUp.get(queue.id) ?? []
+      const isGivenUp = (jobs: DueJobs) => givenUp.some((each) => includes(each, jobs))
+      const kinds = Object.groupBy(queue.due, (jobs) =>
+        isGivenUp(jobs) ? 'givenUp' : jobs.retryCount > maxRetries ? 'endless' : 'awaited',
+      )
+      if (kinds.givenUp === undefined) this.#parts.givenUp.delete(queue.id)
+      else this.#warn({ ...queue, due: kinds.givenUp }, 'an earlier call has given up waiting')
+      if (kinds.endless) this.#warn({ ...queue, due: kinds.endless }, `a job was retried over ${maxRetries} times`)
+      return kinds.awaited ? { ...queue, due: kinds.awaited } : []
+    })
+  }
+
+  #maxAddedCountOf(queue: WorkedQueue): number {
+    const count = this.#maxAddedCounts.get(queue.id) ?? queue.addedCount + queue.scheduledCount() + maxNewJobs
+    this.#maxAddedCounts.set(queue.id, count)
+    return count
+  }
+
+  /** Once for each queue. */
+  #warn({ id, groupId, topic, due }: WorkedQueue, reason: string): void {
+    if (this.#warnings.has(id)) return
+    this.#warnings.add(id)
+    const count = due.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
+    this.#parts.warn(
+      `clock.advance goes on although group ${groupId} has not finished ${counted(count, 'due job')} of ${topic}: ${reason}. Jobs of this queue may run late, or lose their locks`,
+    )
+  }
+}
+
+function includes(outer: DueJobs, inner: DueJobs): boolean {
+  const isAlike = outer.partition === inner.partition && outer.retryCount === inner.retryCount
+  return isAlike && outer.firstOffset <= inner.firstOffset && inner.lastOffset <= outer.lastOffset
+}
+
+/** Pauses, and returns the time that counts towards the limits. */
+async function poll({ clock, timers, loopTimes }: WaitPlatform): Promise<number> {
+  const [startMs, startBusyMs] = [clock.monotonic(), loopTimes?.().busyMs ?? 0]
+  await pause(timers, pollMs, { keepsAlive: true })
+  const busyMs = (loopTimes?.().busyMs ?? 0) - startBusyMs
+  const idleMs = Math.max(0, clock.monotonic() - startMs - busyMs)
+  return Math.min(maxPollMs, idleMs + busyShare * busyMs)
+}

@@ -1,0 +1,71 @@
+import type { Interceptor, RequestContext, ServedApi } from '../../broker/api/index.ts'
+import { type Deferred, deferred } from '../../foundation/base/index.ts'
+
+/** The requests that one jump serves while it moves. A count gives the same result on every machine, which a time would not. */
+const maxRequests = 1000
+
+/**
+ * Keeps busy clients from holding up a long jump of the manual clock.
+ *
+ * After each step, `advance` waits until the broker is quiet. A client that sends without a pause never lets it be, and a
+ * consumer that joins again after every session timeout adds a step for each 45 s. So after `maxRequests`, new requests wait
+ * for the jump's end. Whenever the jump stands still for workers, all clients are served, because a handler may use any of them.
+ */
+export class RequestHold implements Interceptor {
+  readonly #next: Interceptor
+  /** Undefined between jumps. */
+  #requestCount: number | undefined
+  #isLifted = false
+  #hold: Deferred<void> | undefined
+  #lastJump: Promise<void> = Promise.resolve()
+
+  constructor(next: Interceptor) {
+    this.#next = next
+  }
+
+  get isActive(): boolean {
+    return this.#requestCount !== undefined || this.#next.isActive
+  }
+
+  /** Jumps run in sequence, and each has its own hold. So clients are served between two jumps, however many are queued. */
+  during(jump: () => Promise<void>): Promise<void> {
+    const ended = this.#lastJump.then(async () => {
+      this.#requestCount = 0
+      try {
+        await jump()
+      } finally {
+        this.#requestCount = undefined
+        this.#release()
+      }
+    })
+    this.#lastJump = ended.catch(() => undefined)
+    return ended
+  }
+
+  /** Serves all requests until `work` has ended, and doesn't count them. */
+  async liftedFor(work: Promise<void>): Promise<void> {
+    this.#isLifted = true
+    this.#release()
+    try {
+      await work
+    } finally {
+      this.#isLifted = false
+    }
+  }
+
+  intercept(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']> {
+    const handle = () =>
+      this.#next.isActive ? this.#next.intercept(served, request, context) : served.handle(request as never, context)
+    // The jump may be waiting for a request that the broker sends to itself.
+    const isOwn = context.connection.isInProcess === true || context.session.isCurrentBroker
+    if (this.#requestCount === undefined || this.#isLifted || isOwn || ++this.#requestCount <= maxRequests)
+      return handle()
+    this.#hold ??= deferred()
+    return this.#hold.promise.then(handle)
+  }
+
+  #release(): void {
+    this.#hold?.resolve()
+    this.#hold = undefined
+  }
+}

@@ -1,0 +1,142 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { startBroker } from '../../../src/index.ts'
+import { type JobHandler, openQueue, type WorkOptions, work } from '../../../src/queue.ts'
+import { until } from '../../support/condition.ts'
+import { slowProcessor } from '../../support/slow-processor.ts'
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
+const startAt = Date.parse('2027-01-04T00:00Z')
+
+async function startSite(storage = 'memory') {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const stack = new AsyncDisposableStack()
+  const broker = stack.use(
+    await startBroker({ topics: [{ name: 'mail', partitions: 2 }], clock: { startAt }, storage }),
+  )
+  const target = { bootstrapServers: broker.brokers, topic: 'mail' }
+  return {
+    broker,
+    queue: stack.use(await openQueue(target)),
+    async work(options: Partial<WorkOptions>, handler: JobHandler) {
+      const worker = await work({ ...target, group: 'mailers', from: 'earliest', onError() {}, ...options }, handler)
+      stack.defer(() => worker.stop({ timeoutMs: 0 }))
+    },
+    warnings: () =>
+      warn.mock.calls.map(([message]) => String(message)).filter((each) => each.includes('clock.advance')),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  }
+}
+
+describe.for([
+  ['a fast processor', 1],
+  ['a processor that is 5 times slower', 5],
+] as const)('on %s', ([, factor]) => {
+  const runAll = async (storage: string) => {
+    await using site = await startSite(storage)
+    const { broker, queue } = site
+    using _slow = slowProcessor(factor)
+    const runs: string[] = []
+    await site.work({ concurrency: 10, deadLetters: true }, async (job) => {
+      await sleep(20)
+      runs.push(`${new Date(broker.clock.now()).toISOString().slice(11, 16)} ${job.json()}`)
+      if (job.json() === 'delayed') await queue.add('follow-up', { delay: '10m' })
+      if (job.json() === 'failing' || (job.json() === 'flaky' && job.attempt === 1)) throw new Error('No connection')
+    })
+    // The random part of these backoffs stays within one minute.
+    const backoff = { initialMs: minuteMs, maxMs: minuteMs }
+    await queue.addMany([
+      { value: 'delayed', delay: '1h' },
+      { value: 'repeated', id: 'report', repeat: '30 */8 * * *' },
+      { value: 'flaky', delay: 2 * hourMs + 59_999, backoff },
+      { value: 'failing', delay: 3 * hourMs + 59_999, attempts: 3, backoff },
+    ])
+    await broker.clock.advance(dayMs)
+    expect(runs).toEqual([
+      '00:30 repeated',
+      '01:00 delayed',
+      '01:10 follow-up',
+      '02:00 flaky',
+      '02:01 flaky',
+      '03:00 failing',
+      '03:01 failing',
+      '03:02 failing',
+      '08:30 repeated',
+      '16:30 repeated',
+    ])
+    expect(await broker.waitForQueue('mailers', 'mail', { timeoutMs: 60_000 })).toMatchObject({ done: 6, failed: 1 })
+    expect(site.warnings()).toEqual([])
+  }
+  test('one jump runs each delayed, repeated and retried job at its time', () => runAll('memory'))
+  test('one jump does so with data on disk too', { tags: 'long' }, () => runAll('temporary'))
+
+  const retryAll = async (jobCount: number) => {
+    await using site = await startSite()
+    using _slow = slowProcessor(factor)
+    let runCount = 0
+    await site.work({ concurrency: 50, attempts: 5, backoff: { initialMs: 10_000 } }, async () => {
+      await sleep(1)
+      runCount++
+      throw new Error('The mail server is down')
+    })
+    await site.queue.addMany(Array.from({ length: jobCount }, (_, value) => ({ value })))
+    await site.broker.clock.advance(dayMs)
+    expect([runCount, site.warnings()]).toEqual([5 * jobCount, []])
+  }
+  test('one jump runs all attempts of 50 jobs', () => retryAll(50))
+  test('one jump runs all attempts of 3,000 jobs', { tags: 'long' }, () => retryAll(3000))
+})
+
+test('a jump gives up a handler that hangs, says so, and expires only a lock that was taken before it', async () => {
+  await using site = await startSite()
+  const { broker, queue } = site
+  const runs: string[] = []
+  await site.work({ concurrency: 5 }, async (job) => {
+    runs.push(`${job.json()} ${job.deliveryCount}`)
+    if (job.json() === 'hanging') await new Promise(() => undefined)
+  })
+  await queue.addMany([{ value: 'hanging' }, { value: 'healthy', delay: '1h' }])
+  await until(() => runs.length === 1, 'the handler hangs')
+  await broker.clock.advance(dayMs)
+  expect(runs).toEqual(['hanging 1', 'hanging 2', 'healthy 1'])
+  expect(site.warnings()).toEqual([
+    expect.stringContaining('group mailers has not finished 1 due job of mail: no handler has begun or ended for 2 s'),
+  ])
+  await broker.clock.advance(30_000)
+  await until(() => runs.at(-1) === 'hanging 3', 'the next jump has expired the lock')
+})
+
+test('a jump ends beside a job that always adds another, and says so', { tags: 'long' }, async () => {
+  await using site = await startSite()
+  await site.work({}, () => site.queue.add('again', { delay: '1s' }))
+  await site.queue.add('first')
+  await site.broker.clock.advance(8 * dayMs)
+  expect(site.warnings()).toEqual([expect.stringContaining('over 2000 jobs were added during this call')])
+})
+
+test('a jump ends beside a producer that never pauses, and no job runs twice', { tags: 'long' }, async () => {
+  await using site = await startSite()
+  const values: number[] = []
+  await site.work({ concurrency: 10 }, (job) => sleep(5, values.push(job.json())))
+  let [addedCount, isAdding] = [0, true]
+  const adding = (async () => {
+    while (isAdding) await site.queue.add(addedCount++)
+  })()
+  await site.broker.clock.advance(6 * dayMs)
+  isAdding = false
+  await adding
+  await site.broker.waitForQueue('mailers', 'mail', { timeoutMs: 60_000 })
+  expect([values.length, new Set(values).size]).toEqual([addedCount, addedCount])
+})
+
+test('a weekly job runs each week of a jump that outlasts the sessions and the retention', {
+  tags: 'long',
+}, async () => {
+  await using site = await startSite()
+  let runCount = 0
+  for (let worker = 0; worker < 2; worker++) await site.work({}, () => sleep(20).then(() => runCount++))
+  await site.queue.add('report', { id: 'report', repeat: '0 9 * * 1' })
+  await site.broker.clock.advance(70 * dayMs)
+  expect([runCount, site.warnings()]).toEqual([10, []])
+})
