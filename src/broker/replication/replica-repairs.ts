@@ -1,5 +1,6 @@
 import {
   electsByLength,
+  isTrusted,
   type MetadataImage,
   noLeader,
   type ReplicaReport,
@@ -43,6 +44,8 @@ interface Watched extends TopicPartition {
   isBusy: boolean
   /** The log whose uncommitted batches were found sound. */
   checkedLog?: PartitionLog
+  /** The damage whose repair was logged. A repair that waits for room is tried every second. */
+  loggedDamage?: Error
 }
 
 /** Reports are repeated, because the controller keeps them in memory only. */
@@ -55,6 +58,7 @@ const maxReportsPerRequest = 2000
  * Looks after the replicas that cannot simply lead or follow:
  *
  *   damaged                  reported until it is out of ISR and ELR and another replica leads; then patched or cut
+ *   files removed            the same, but it needs no cut, so it also opens for an election by length
  *   newer than the metadata  reported until the controller has skipped its leader epochs; then opened
  *   in doubt                 its mark is removed once it is in sync
  *   ahead of its leader      reported, so that it replaces the leader
@@ -179,6 +183,8 @@ export class ReplicaRepairs {
     const isInSync = image.isr.includes(localId)
     const damage = failure && logs.damageOf(topic, index)
     if (damage !== undefined && image.replicas.length > 1) {
+      if (!damage.needsCut && !hasLeader && !isTrusted(image, localId) && electsByLength(this.#options.image()))
+        return this.#start(watched, 'log cannot be opened', () => this.#openRemains(replica))
       if (replicaStateOf(image, localId) !== 'none' || !hasLeader || image.leaderEpoch <= watched.fetchedEpoch) {
         return takesReplicaReports(this.#options.image()) ? damageReport(damage) : 'wait'
       }
@@ -215,9 +221,21 @@ export class ReplicaRepairs {
       return image?.leaderEpoch !== leaderEpoch || replicaStateOf(image, localId) !== 'none'
     }
     const fields = { partition: partitionName(topic, partition), offset: damage.endOffset, leaderId: leader }
-    logger.warn(fields, 'repairing a damaged replica from the other replicas')
+    if (watched.loggedDamage !== damage.error)
+      logger.warn(fields, 'repairing a damaged replica from the other replicas')
+    watched.loggedDamage = damage.error
     await logs.repair(topic, partition, mayBeElected)
     watched.fetchedEpoch = -1
+    if (!this.#isStopped) replicas.reopen(topic, partition)
+  }
+
+  /** If every replica has lost its files, no leader would ever come to repair them from. */
+  async #openRemains({ topic, image: { partition } }: HostedReplica): Promise<void> {
+    const { logs, localId, replicas } = this.#options
+    await logs.repair(topic, partition, () => {
+      const image = replicas.hosted(topic, partition)?.image
+      return image?.leader !== noLeader || isTrusted(image, localId)
+    })
     if (!this.#isStopped) replicas.reopen(topic, partition)
   }
 

@@ -42,11 +42,12 @@ export async function repair(path: string, options: RepairOptions): Promise<void
   const hasWork =
     plan.journal !== null ||
     plan.checkpoints.length + plan.held.length > 0 ||
-    plan.partitions.some(({ action }) => !['none', 'leave', 'accept'].includes(action))
+    plan.partitions.some(({ action }) => !['none', 'leave', 'accept', 'torn', 'skip'].includes(action))
   const executed = hasWork && options.execute === true
   if (executed) {
     const execute = () => executeRepair({ platform, logger: silentLogger }, directory, names, choices)
-    plan = { ...plan, partitions: await keepingOwners([directory], execute) }
+    const skipped = plan.partitions.filter(({ action }) => action === 'skip')
+    plan = { ...plan, partitions: [...(await keepingOwners([directory], execute)), ...skipped] }
   }
   await show(options, { executed, ...plan }, () => planText(plan, executed, join(directory, cutRecordsFolder)))
   if (hasWork && !executed) {
@@ -58,9 +59,17 @@ export async function repair(path: string, options: RepairOptions): Promise<void
   if (plan.partitions.some(({ action }) => action === 'none')) process.exitCode = exitCodes.fault
 }
 
+const transactionTexts = {
+  commit: 'loses its commit marker. The node commits its remaining records again',
+  abort: 'loses its abort marker. The node aborts it again',
+  unknown: 'may have had its marker in the damaged part. The node aborts it',
+  open: 'had not ended. Its coordinator ends it, without any records behind the cut',
+}
+
 function planText({ checkpoints, journal, partitions, held }: RepairPlan, executed: boolean, keptIn: string): string {
   const is = executed ? 'was' : 'would be'
-  const lines = checkpoints.map((name) => `${name} is damaged, and ${is} removed. No records go`)
+  const isHarmless = partitions.every(({ action }) => !['cut', 'torn', 'skip'].includes(action))
+  const lines = checkpoints.map((name) => `${name} is damaged, and ${is} removed${isHarmless ? '. No records go' : ''}`)
   if (journal !== null) {
     lines.push(
       `${journal.file} is damaged. The journal ${is} replayed as far as it is sound, and moved to ${keptIn}`,
@@ -71,8 +80,16 @@ function planText({ checkpoints, journal, partitions, held }: RepairPlan, execut
   for (const name of held) {
     lines.push(`${name} ${is} opened without its records of a damaged commit. The journal is in ${keptIn}`)
   }
-  for (const each of partitions) lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn)}`)
-  return lines.length === 0 ? 'Nothing to repair\n' : lines.map((line) => `${printable(line)}\n`).join('')
+  for (const each of partitions) {
+    lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn)}`)
+    for (const { producerId, firstOffset, result } of each.action === 'cut' ? each.transactions : []) {
+      lines.push(
+        `  The transaction of producer ${producerId} from offset ${firstOffset} on ${transactionTexts[result]}`,
+      )
+    }
+  }
+  if (lines.length === partitions.filter(({ action }) => action === 'torn').length) lines.push('Nothing to repair')
+  return lines.map((line) => `${printable(line)}\n`).join('')
 }
 
 function effectText(repair: PartitionRepair, is: string, keptIn: string): string {
@@ -87,7 +104,12 @@ function effectText(repair: PartitionRepair, is: string, keptIn: string): string
   if (repair.action === 'replace') return `It ${is} replaced with an empty file, so that the log opens. ${afterLoss}`
   if (repair.action === 'remove') return `No records go: only ${repair.files.join(', ')} ${is} removed`
   if (repair.action === 'correct') return `No records go: the epoch ${is} set to ${repair.leaderEpoch}`
+  if (repair.action === 'trim') return `No records go: the damage lies below the log start, and that part ${is} dropped`
+  if (repair.action === 'skip')
+    return 'The next start keeps this log offline, or sets its records aside from there on. Repair it too'
   const endOffset = repair.end?.endOffset ?? 0
+  if (repair.action === 'torn')
+    return `That lies above the recovery point, as after a crash. The next start cuts ${sizeText(repair.cutBytes)} at offset ${endOffset}`
   const offsets = `The log ${is} cut at offset ${endOffset}${endOffset < repair.syncedOffset ? ` of ${repair.syncedOffset}` : ''}`
   return repair.cutBytes === 0
     ? offsets

@@ -336,7 +336,11 @@ class PartitionVerifier {
       report(`Offset ${baseOffset} is below the segment's base offset, ${segment.baseOffset}`)
     } else if (fault !== undefined) {
       report(`Offset ${baseOffset} is repeated: the previous batch ends at offset ${from - 1}`)
-    } else if (next !== undefined && baseOffset > next && this.#gaps.length < maxGaps) {
+    } else if (
+      next !== undefined &&
+      baseOffset > Math.max(next, this.#known.logStartOffset) &&
+      this.#gaps.length < maxGaps
+    ) {
       const message = `Before this batch offsets ${next} to ${baseOffset - 1} are missing`
       this.#gaps.push({
         evidence: { finding: 'gap' },

@@ -82,6 +82,12 @@ export function soundEndOf(error: StorageError): SoundEnd | undefined {
   return error instanceof DamagedLogError ? error.soundEnd : undefined
 }
 
+/**
+ * A directory that was opened again has fewer records of a log than it had, because somebody removed files meanwhile. The
+ * remaining files are sound. The log stays offline until the controller no longer counts on this replica.
+ */
+export class RemovedFilesError extends DamagedLogError {}
+
 /** A batch and `leader-epoch-checkpoint` name different epochs. Either may be the damaged one. */
 export class EpochMismatchError extends DamagedLogError {}
 

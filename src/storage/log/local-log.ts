@@ -15,6 +15,7 @@ import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import { RecentAppends } from './disk/page-cache.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
 import { DamagedSegmentError, type StorageError } from './errors.ts'
+import type { CutTransaction } from './integrity/cut-transactions.ts'
 import type { SegmentReader } from './integrity/verify-segment.ts'
 import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
@@ -51,6 +52,7 @@ interface LocalLogOptions {
   readonly config: TopicConfig
   readonly loaded: LoadedLog
   readonly cleanedOffset: Offset
+  readonly cutTransactions?: readonly CutTransaction[] | undefined
 }
 
 /**
@@ -80,6 +82,7 @@ export class LocalLog implements PartitionLog {
   readonly #flusher: Flusher
   readonly #health: LogHealth
   readonly #remover: LogRemover
+  readonly #cutTransactions: readonly CutTransaction[] | undefined
   /** Undefined for a log that was never tiered. */
   usedTiering: LogTiering | undefined
   isCatchingUp: boolean = false
@@ -97,6 +100,7 @@ export class LocalLog implements PartitionLog {
     this.topicId = options.topicId
     this.partition = options.partition
     this.#config = options.config
+    this.#cutTransactions = options.cutTransactions
     this.#logState = new LogState(loaded.epochs, loaded.producers)
     const endOffset = loaded.segments.at(-1)?.endOffset ?? loaded.logStartOffset
     // A crash in a truncation leaves the checkpoint above the log end. The next records would pass for compacted.
@@ -227,6 +231,11 @@ export class LocalLog implements PartitionLog {
     return this.#logState.producers.transactions.lastStableOffset(this.#highWatermark, this.logStartOffset)
   }
 
+  /** Offset of the last marker appended since the log was opened; -1 if there is none. */
+  get lastMarkerOffset(): Offset {
+    return this.#logState.lastMarkerOffset
+  }
+
   get latestEpoch(): LeaderEpoch {
     return this.#logState.epochs.latestEpoch
   }
@@ -248,6 +257,11 @@ export class LocalLog implements PartitionLog {
 
   get storedOffset(): Offset {
     return this.#flusher.storedOffset
+  }
+
+  /** The files have all records below this offset. It is `storedOffset`, unless a truncation is half done. */
+  get keptOffset(): Offset {
+    return this.#remover.isTruncating ? this.recoveryPoint : this.storedOffset
   }
 
   /** True if acknowledgements wait for a sync. */
@@ -383,6 +397,7 @@ export class LocalLog implements PartitionLog {
 
   assignEpochStart(leaderEpoch: LeaderEpoch): void {
     if (leaderEpoch > this.latestEpoch) this.#logState.epochs.assign(leaderEpoch, this.logEndOffset)
+    if (this.#cutTransactions !== undefined) this.#leaderAppends.endCutTransactions(this.#cutTransactions, leaderEpoch)
   }
 
   endOffsetForEpoch(leaderEpoch: LeaderEpoch): { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset } {
@@ -621,6 +636,15 @@ export class LocalLog implements PartitionLog {
       await this.#store.storeIdleState(this.logEndOffset, this.#logState.snapshot())
     }
     return this.disk.run({ use: 'flush' }, this.#flusher.unsyncedBytes, () => this.exclusive(store))
+  }
+
+  /**
+   * On a full disk a roll may not have stored its snapshot. Once retention has removed the segment before it, only memory knows
+   * the producers of that segment, and the next load would take their retries for new batches. Throws `StorageError`.
+   */
+  async keepProducers(): Promise<void> {
+    if (this.isOnline || !this.isReadable || !this.#store.lacksSnapshot) return
+    await this.exclusive((store) => store.storeLastSnapshot(this.logEndOffset, () => this.#logState.snapshot()), true)
   }
 
   // The end

@@ -485,7 +485,11 @@ export class DirectoryLogManager implements LogManager {
     const settle = (name: string) => this.#inTurn(name, () => this.#placement.settleReopened(directory, name))
     await Promise.all(directory.replicas.names().map(settle))
     this.#countOffline()
-    if (!this.#isClosed) this.#listener?.onDirectoryOnline(directory.path)
+    if (this.#isClosed) return
+    for (const [name] of directory.replicas.faults()) {
+      if (this.#integrity.hasRemovedFiles(name)) this.#listener?.onDamaged?.(this.#integrity.damageOf(name)!)
+    }
+    this.#listener?.onDirectoryOnline(directory.path)
   }
 
   /** Removes everything from a full disk that is due or expired, without waiting for the usual delays. */
@@ -494,9 +498,12 @@ export class DirectoryLogManager implements LogManager {
     await directory.remover.removeNow()
     this.#listener?.onStillFull?.()
     for (const [, { log, isConfigured }] of directory.replicas.allOpened()) {
+      // Retention must free the disk even if the snapshot doesn't fit yet.
+      await log.keepProducers().catch(() => {})
       if (isConfigured) await enforceRetention(log, trustedNow(this.#environment.platform.clock))
       // The roll of the next log needs space for its indexes.
       await directory.remover.removeNow()
+      await log.keepProducers().catch(() => {})
     }
   }
 

@@ -32,7 +32,7 @@ export interface LogManagerListener {
   sourcesOf?(topic: string, partition: number): readonly BatchSource[]
   /** True if damage that can't be patched may take the log offline. Otherwise only reads of that range fail. */
   canSpare?(topic: string, partition: number): boolean
-  /** Such a log is offline now, and waits for `repair`. Damage that loading finds is not announced. */
+  /** Such a log is offline now, and waits for `repair`. Damage that a start finds is not announced. */
   onDamaged?(damage: LogDamage): void
 }
 
@@ -65,6 +65,8 @@ export interface LogDamage extends TopicPartition {
   readonly highWatermark: Offset
   /** False if not even the position of the damage is known, so that a repair would keep nothing. */
   readonly isReadable: boolean
+  /** False if the log has only lost files. A repair then removes nothing, so it need not wait for a leader. */
+  readonly needsCut: boolean
   /** The end of its last batch behind the damage. Undefined if damage hides the end. */
   readonly formerEnd: LogEnd | undefined
 }

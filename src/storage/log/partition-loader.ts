@@ -1,13 +1,14 @@
 import { basename, join } from 'node:path'
 import type { Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
+import { replaceFile } from '../../foundation/platform/index.ts'
 import type { BatchView } from '../../foundation/protocol/index.ts'
 import { partitionMetadataFile, readEpochs, writeEpochs } from './directory/checkpoint-files.ts'
 import { checkPartitionEntries } from './directory/foreign-entries.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
 import { moveSegmentsAside } from './integrity/cut-records.ts'
-import { evidenceOfOrphan, evidenceWithoutSegments, type InspectedLog } from './integrity/evidence.ts'
+import { evidenceOfOrphan, evidenceWithoutSegments, type InspectedLog, readInspectedLog } from './integrity/evidence.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { applyRecovery, type InspectedSegment, inspectSegments } from './integrity/recovery.ts'
 import { contentOf, rewrite } from './integrity/rewrite.ts'
@@ -85,7 +86,7 @@ export async function loadPartition(options: LoadOptions): Promise<LoadedLog> {
 async function load(options: LoadOptions): Promise<LoadedLog> {
   const opened: Segment[] = []
   try {
-    const listed = await finishInterrupted(options)
+    const listed = await keepLostAborts(options, await finishInterrupted(options))
     await openSegments(options, listed, opened)
     return await apply(options, await inspect(options, listed, opened))
   } catch (error) {
@@ -98,14 +99,14 @@ async function load(options: LoadOptions): Promise<LoadedLog> {
 }
 
 async function inspect(options: LoadOptions, listed: PartitionFiles, all: readonly Segment[]): Promise<Inspection> {
-  const { environment, directory, recoveryPoint, cleanedOffset } = options
+  const { environment, directory, recoveryPoint } = options
   const { isInCluster, platform } = environment
   const epochs = new EpochCache()
   const storedEpochs = await readSoundEpochs(options)
   epochs.load(storedEpochs)
   const marker = listed.names.includes(tieringMarkerFile) ? await loadMarker(options) : undefined
   const localStartOffset = localStartOf(marker === 'damaged' ? undefined : marker, options.logStartOffset)
-  const log = { files: platform.files, directory, listed, recoveryPoint, cleanedOffset, localStartOffset }
+  const log = { ...options, files: platform.files, listed, localStartOffset }
   const orphans = new Map(listed.orphans.map((base) => [base, judge(evidenceOfOrphan(log, base), isInCluster)]))
   for (const [baseOffset, verdict] of orphans) {
     if (verdict === 'damaged') throw missingSegment(directory, baseOffset, all, epochs)
@@ -136,7 +137,7 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
     const producers = { producers: new ProducerState(environment.producers), snapshotOffset: -1 }
     return { segments, logStartOffset: 0, highWatermark: options.highWatermark, epochs: [], ...producers }
   }
-  if (recovered.length > 0) segments = await applyRecovery(options, segments, recovered)
+  if (recovered.length > 0) segments = await applyRecovery(options, listed, segments, recovered)
   // The high watermark and a snapshot are stored after their records. So one above the log end suggests a loss, unless a
   // truncation came between.
   const foundEnd = segments.at(-1)?.endOffset ?? 0
@@ -259,6 +260,26 @@ async function finishInterrupted({ environment, directory }: LoadOptions): Promi
   return new PartitionFiles(names)
 }
 
+/**
+ * A lost segment may have had the abort markers of records in earlier segments, and only its `.txnindex` still hides those. So it
+ * gets an empty file, like a segment that compaction has emptied. A cluster copies the segment instead. Returns the new listing.
+ */
+async function keepLostAborts(options: LoadOptions, listed: PartitionFiles): Promise<PartitionFiles> {
+  const { environment, directory, doubt } = options
+  const { files } = environment.platform
+  const withAborts = listed.orphans.filter((base) => base > listed.segments[0]! && listed.has(base, 'txnindex'))
+  if (environment.isInCluster || withAborts.length === 0) return listed
+  const log = await readInspectedLog(files, directory, listed, options)
+  for (const baseOffset of withAborts) {
+    if (judge(evidenceOfOrphan(log, baseOffset), false) !== 'lost') continue
+    const name = segmentFileName(baseOffset, 'log')
+    environment.logger.warn({ path: join(directory, name) }, 'segment is missing')
+    await doubt('files-missing', baseOffset)
+    await replaceFile(files, directory, name, Buffer.alloc(0))
+  }
+  return await PartitionFiles.list(files, directory)
+}
+
 /** Adds each segment to `opened` as it is opened, so that the caller can release them after a failure. */
 async function openSegments({ environment, directory }: LoadOptions, listed: PartitionFiles, opened: Segment[]) {
   const { files, clock } = environment.platform
@@ -317,7 +338,8 @@ async function resumeOrInspect(
   const logStartOffset = Math.max(options.logStartOffset, segments[0]!.baseOffset)
   const lacksEpochs = epochs.epochAt(logStartOffset) < 0
   if (lacksEpochs && (epochs.entries.length === 0 || recoveryPoint < (segments[1]?.baseOffset ?? Infinity))) {
-    if (!options.isClean || recoveryPoint > logStartOffset) {
+    const mayHaveRecords = options.lacksRecoveryPoint === true && segments.some(({ sizeBytes }) => sizeBytes > 0)
+    if (!options.isClean || recoveryPoint > logStartOffset || mayHaveRecords) {
       epochs.clear()
       return await inspectSegments(options, log, segments, epochs)
     }

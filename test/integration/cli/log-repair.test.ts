@@ -77,12 +77,12 @@ test('a single node refuses a damaged journal, and starts after a repair', async
   expect(await rookeryInProcess('log', 'repair', directory, '--execute')).toMatchObject({ code: 0 })
   const kept = readdirSync(join(directory, 'cut-records'), { recursive: true, encoding: 'utf8' })
   expect(kept.filter((name) => name.endsWith('.wal'))).toHaveLength(2)
+  expect(kept).toContainEqual(expect.stringMatching(/repaired.events-0.\d+\.log$/))
 
   await using node = await BrokerProcess.start(fixture.options)
   const client = await connect(node.bootstrapServers)
   const { batches } = fixture.contents.topics.find(({ name }) => name === 'events')!.partitions[0]!
   expect((await readPartition(client, 'events', 0)).length).toSatisfy((n: number) => n > 0 && n < batches.length)
-  expect(node.logLines()).toContainEqual(expect.objectContaining({ msg: 'log truncated after its last sound batch' }))
   client.close()
 })
 

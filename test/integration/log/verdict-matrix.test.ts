@@ -124,13 +124,13 @@ const faults: readonly Fault[] = [
     name: 'a tail that is cut within a batch, above the recovery point',
     stop: 'kill',
     harm: (machine) => machine.loseNotes().cut(active, 1.5),
-    verdicts: ['doubt', 'doubt', '', 'torn'],
+    verdicts: ['doubt', 'doubt', 'torn', 'torn'],
   },
   {
     name: 'a flipped bit above the recovery point',
     stop: 'kill',
     harm: (machine) => machine.loseNotes().flip(active, batchBytes + 100),
-    verdicts: ['doubt', 'doubt', '', 'torn'],
+    verdicts: ['doubt', 'doubt', 'torn', 'torn'],
   },
 ]
 

@@ -1,7 +1,9 @@
-import type { Offset, ProducerId } from '../../../foundation/base/index.ts'
+import type { LeaderEpoch, Offset, ProducerId } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
-import { BatchView } from '../../../foundation/protocol/index.ts'
+import { BatchView, buildMarkerBatch } from '../../../foundation/protocol/index.ts'
 import type { LogEnvironment } from '../environment.ts'
+import { StorageError } from '../errors.ts'
+import type { CutTransaction } from '../integrity/cut-transactions.ts'
 import type { LogHealth } from '../log-health.ts'
 import type { LogState } from '../log-state.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
@@ -55,6 +57,36 @@ export class LeaderAppends {
     if (validation instanceof Promise) return queue.push(this.#appendWhenValidated(validation, options))
     const result = this.#appendWithRoom(validation, options)
     return result instanceof Promise ? queue.push(result) : result
+  }
+
+  /** Appends the markers that a repair has cut off, before a producer's next transaction can take over their records. */
+  endCutTransactions(transactions: readonly CutTransaction[], leaderEpoch: LeaderEpoch): void {
+    const { producers } = this.#state
+    const { logger, platform } = this.#environment
+    const { topic, partition, config } = this.#log
+    const due = transactions.filter(
+      ({ producerId, firstOffset }) =>
+        (producers.transactions.firstOffsetOf(producerId) ?? Number.POSITIVE_INFINITY) <= firstOffset,
+    )
+    // A mirror copies the markers from its source again.
+    if (due.length === 0 || config.mirror !== undefined) return
+    for (const { producerId, producerEpoch, coordinatorEpoch } of [...producers.active()]) {
+      const cut = due.find((each) => each.producerId === producerId)
+      if (cut === undefined) continue
+      const result = cut.result === 'commit' ? 'commit' : 'abort'
+      const marker = buildMarkerBatch({ producerId, producerEpoch, coordinatorEpoch, result }, platform.clock.now())
+      try {
+        void this.append(marker, { leaderEpoch, origin: 'coordinator' })
+      } catch (error) {
+        // The directory reports its own fault. The log that it opens next tries again.
+        if (error instanceof StorageError) return
+        throw error
+      }
+      logger.warn(
+        { topic, partition, producerId, result },
+        'transaction ended again, because a repair cut off its marker',
+      )
+    }
   }
 
   // The slow paths have methods of their own: V8 would allocate the context of a closure for every batch.

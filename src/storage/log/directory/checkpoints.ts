@@ -91,6 +91,7 @@ export class Checkpoints {
     const { replicas, marks } = this.#options
     for (const [name, { log, topicId, isConfigured }] of replicas.allOpened()) {
       if (log.hasFiles) marks.noteTopicId(name, topicId)
+      if (log.flushedOffset > log.lastMarkerOffset) marks.settleCutTransactions(name, log.lastStableOffset)
       if (!isConfigured) continue
       if (log.hasFiles) marks.noteGaps(name, mayCopyGaps(log.config))
       marks.noteUploaded(name, log.usedTiering?.uploadedEndOffset ?? -1)

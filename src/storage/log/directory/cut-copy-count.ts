@@ -64,6 +64,8 @@ export class CutCopyCount {
   async #mayHoldMore(watched: Watched): Promise<boolean> {
     const { copy } = watched
     if (copy.cause === 'damaged' && this.#live.isBeingRepaired(partitionName(copy))) return false
+    // A power loss has left it, and nothing shows that its records were acknowledged.
+    if (copy.cause === 'torn') return false
     // Its records are below the log start, but nobody is known to have deleted them.
     if (copy.cause === 'tiering-off' || copy.cause === 'log-start') return true
     watched.contents ??= await this.#read(copy.path)

@@ -9,7 +9,8 @@
  *   4. repair       A patch is tried again. Otherwise the log is cut before the damage, once it is outside ISR and ELR,
  *                   and copied from the leader.
  *
- * A replica that a load or a half-done truncation finds damaged is offline at once, and waits for 4.
+ * A replica that a load or a half-done truncation finds damaged is offline at once, and waits for 4. So is one whose files were
+ * removed while its disk was full, but that one needs no cut, and opens as soon as it is outside ISR and ELR.
  *
  * A move between directories copies bytes without checking them, so it neither finds damage nor stops for it:
  * - In 1 and 2 it goes on. After a patch it compares its copy again. If it ends first, the damage moves with the log.
@@ -20,7 +21,13 @@
 import { join } from 'node:path'
 import { messageOf, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { type DamagedSegmentError, soundEndOf, storageErrorOf } from '../errors.ts'
+import {
+  type DamagedSegmentError,
+  RemovedFilesError,
+  type StorageError,
+  soundEndOf,
+  storageErrorOf,
+} from '../errors.ts'
 import { type BatchSource, type Patch, patchOfFolder, patchOfSegment } from '../integrity/patch.ts'
 import type { LocalLog } from '../local-log.ts'
 import type { LogManagerListener } from '../manager-types.ts'
@@ -32,6 +39,8 @@ import type { OpenReplica } from './replicas.ts'
 
 /** Every read of a damaged range reports it, so a patch that has failed waits this long for the next try. */
 const patchPauseMs = 1000
+/** The pause after a cut that had no room for its copy. */
+const roomPauseMs = 30_000
 
 interface DamageOptions {
   readonly environment: LogEnvironment
@@ -46,6 +55,8 @@ interface DamageOptions {
 
 export class DamageResponse {
   readonly #options: DamageOptions
+  /** The monotonic time of the next try, for damage whose cut had no room. */
+  readonly #retryMs = new WeakMap<StorageError, number>()
 
   constructor(options: DamageOptions) {
     this.#options = options
@@ -133,14 +144,26 @@ export class DamageResponse {
 
   /** See `LogManager.repair`. */
   async repair({ topic, partition }: TopicPartition, isEligible: () => boolean): Promise<void> {
-    const { directories, integrity, listener } = this.#options
+    const { environment, directories, integrity, listener } = this.#options
+    const { clock } = environment.platform
     const name = partitionName(topic, partition)
     const directory = directories.find(({ replicas }) => replicas.fault(name)?.state === 'damaged')
     if (directory === undefined) return
+    const { error } = directory.replicas.fault(name)!
+    if (clock.monotonic() < (this.#retryMs.get(error) ?? 0)) return
     const sources = listener()?.sourcesOf?.(topic, partition) ?? []
     await directory.guard(async () => {
-      if (sources.length === 0 || !(await this.#patchFaulty(directory, name, sources)))
-        await directory.repair(name, isEligible())
+      if (error instanceof RemovedFilesError) {
+        if (!isEligible()) await directory.acceptRemoval(name)
+      } else if (sources.length === 0 || !(await this.#patchFaulty(directory, name, sources))) {
+        if ((await directory.repair(name, isEligible())) !== 'no-room') return
+        this.#retryMs.set(directory.replicas.fault(name)!.error, clock.monotonic() + roomPauseMs)
+        const fields = { partition: name, directory: directory.path }
+        environment.logger.warn(
+          fields,
+          'damaged replica stays offline until its disk has room for a copy of the cut records',
+        )
+      }
     })
     integrity.countDamaged()
   }

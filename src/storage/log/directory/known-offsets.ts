@@ -10,6 +10,8 @@ import { type Marks, marksFile, readMarks } from './replica-marks.ts'
 export interface KnownOffsets {
   /** Records below this offset were synced. */
   readonly recoveryPoint: Offset
+  /** The checkpoint has no entry: it was lost, or the log is younger. The recovery point is then 0, which proves nothing. */
+  readonly lacksRecoveryPoint?: boolean | undefined
   /** -1 if the checkpoint has no entry. */
   readonly logStartOffset: Offset
   /** The line of the log start has no topic id, so it may have been written for an earlier topic of this name. */
@@ -68,6 +70,7 @@ export function knownOffsetsOf(stored: CheckpointedOffsets, name: string, topicI
   const logStart = lineIn(stored.logStarts)
   return {
     recoveryPoint: lineIn(stored.recoveryPoints)?.offset ?? 0,
+    lacksRecoveryPoint: lineIn(stored.recoveryPoints) === undefined,
     logStartOffset: logStart?.offset ?? -1,
     isLogStartUnverified: logStart !== undefined && logStart.topicId === undefined,
     highWatermark: lineIn(stored.highWatermarks)?.offset ?? -1,

@@ -4,7 +4,7 @@ import type { TopicConfig } from '../../../foundation/config/index.ts'
 import { isDiskFull } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import type { LogEnvironment, LogHost } from '../environment.ts'
-import { isDamage, JournalLossError, StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
+import { isDamage, JournalLossError, RemovedFilesError, StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
 import { type LogEnd, lastBatchIn } from '../integrity/last-batch.ts'
 import type { Journal } from '../journal/journal.ts'
 import { LocalLog } from '../local-log.ts'
@@ -73,11 +73,15 @@ export class Loader {
 
   /** Loads every partition at a start. */
   start(isClean: boolean, stored: CheckpointedOffsets, hasLostMarks: boolean): Promise<void> {
-    const { environment, defaultConfig: config } = this.#options
+    const { environment, directory, defaultConfig: config } = this.#options
     const { recoveryPoints, highWatermarks } = stored
-    const hadRecords = [...recoveryPoints, ...highWatermarks]
-      .filter(([name, { offset }]) => offset > 0 && ownsEntry(environment.share, name))
-      .map(([name]) => name)
+    const checkpointed = [...recoveryPoints, ...highWatermarks].flatMap(([name, { offset }]) =>
+      offset > 0 ? name : [],
+    )
+    // The checkpoints may have been removed together with the folder.
+    const { marks } = directory
+    const marked = highWatermarks.size > 0 ? [] : marks.names().filter((name) => marks.get(name).topicId !== undefined)
+    const hadRecords = [...checkpointed, ...marked].filter((name) => ownsEntry(environment.share, name))
     const hintFor: HintFor = (name, topicId) => ({ ...knownOffsetsOf(stored, name, topicId), config, hasLostMarks })
     return this.#loadAll(isClean, (name) => recoveryPoints.has(name), new Set(hadRecords), hintFor)
   }
@@ -90,7 +94,28 @@ export class Loader {
     await this.#loadAll(false, (name) => before.get(name)?.hasFiles === true, [], hintFor)
     for (const [name, log] of before) {
       if (replicas.stateOf(name) === 'reopening') this.create(name, log.topicId, log.config)
+      await this.#failIfShorter(name, log)
     }
+  }
+
+  /**
+   * A start tells the controller which replicas are in doubt, but a running node has no such message. The controller would
+   * elect the shortened log, and the other replicas would cut theirs to match. So it counts as damaged, which is reported.
+   */
+  async #failIfShorter(name: string, before: LocalLog): Promise<void> {
+    const { logger, directory, replicas } = this.#options
+    const log = replicas.log(name)
+    if (log === undefined || log.logEndOffset >= before.keptOffset) return
+    const path = join(directory.path, name)
+    const [last, endOffset] = [log.segments.at(-1), log.logEndOffset]
+    const leaderEpoch = log.epochForOffset(endOffset - 1)
+    const end = last && { segment: last.baseOffset, position: last.sizeBytes, endOffset, leaderEpoch }
+    const missing = `from offset ${Math.max(endOffset, before.logStartOffset)} to ${before.keptOffset}`
+    const error = new RemovedFilesError(`Log ${path} has lost its records ${missing}: files are missing`, path, end)
+    replicas.quarantine(name, 'damaged', error)
+    directory.marks.doubt(name, 'files-missing')
+    logger.error({ partition: name, error }, 'partition is damaged')
+    await log.abandon()
   }
 
   /** Tries again to load a faulty replica. */
@@ -239,7 +264,8 @@ export class Loader {
   #open(name: string, topicId: Uuid, loaded: LoadedLog, config: TopicConfig, cleanedOffset: Offset): OpenReplica {
     const { environment, directory: host, replicas } = this.#options
     const site = { ...parsePartitionName(name)!, host, journal: host.journal, directory: join(host.path, name) }
-    const log = new LocalLog({ ...site, environment, topicId, config, loaded, cleanedOffset })
+    const cutTransactions = loaded.segments.length > 0 ? host.marks.get(name).cutTransactions : undefined
+    const log = new LocalLog({ ...site, environment, topicId, config, loaded, cleanedOffset, cutTransactions })
     if (host.marks.get(name).topicId !== topicId) host.marks.forgetTopicId(name)
     return replicas.open(name, log)
   }

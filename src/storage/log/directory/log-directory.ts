@@ -5,7 +5,7 @@ import { FileError, isOutOfFiles } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment, LogHost } from '../environment.ts'
-import { DamagedLogError, DamagedSegmentError, type StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
+import { DamagedLogError, DamagedSegmentError, StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
 import { SyncNotes } from '../integrity/sync-notes.ts'
 import { Journal } from '../journal/journal.ts'
 import { replayJournal } from '../journal/replay.ts'
@@ -218,12 +218,16 @@ export class LogDirectory implements LogHost {
     await loaded.abandon()
   }
 
-  /** Cuts a damaged replica after its last sound batch, lowers its checkpoints to there, and loads the rest. */
-  async repair(name: string, isEligible: boolean): Promise<void> {
+  /**
+   * Cuts a damaged replica after its last sound batch, lowers its checkpoints to there, and loads the rest. Returns 'no-room'
+   * if the copy of the cut records doesn't fit. The replica then stays damaged, and the directory online.
+   */
+  async repair(name: string, isEligible: boolean): Promise<'no-room' | undefined> {
     const fault = this.#replicas.fault(name)!
     const end = soundEndOf(fault.error)
     const endOffset = end?.endOffset ?? -1
-    if (!admit(this.#environment, targetOf(name, fault), { cause: 'repair', offset: endOffset, isEligible })) return
+    if (!admit(this.#environment, targetOf(name, fault), { cause: 'repair', offset: endOffset, isEligible }))
+      return undefined
     const offsets = {
       recoveryPoint: end?.segment ?? -1,
       highWatermark: Math.min(fault.offsets.highWatermark, endOffset),
@@ -233,7 +237,7 @@ export class LogDirectory implements LogHost {
     }
     this.marks.doubt(name, 'damaged')
     await this.marks.save()
-    await this.remover.cutDamaged(name, fault.error)
+    if (!(await this.remover.cutDamaged(name, fault.error))) return 'no-room'
     if (end === undefined) this.#replicas.remove(name)
     else this.#replicas.fail(name, { ...fault, offsets })
     this.marks.endCheck(name)
@@ -241,6 +245,15 @@ export class LogDirectory implements LogHost {
     await this.checkpoints.saveAll()
     if (end !== undefined) await this.reload(name)
     this.#environment.probe.repairs.value++
+    return undefined
+  }
+
+  /** Opens what is left of a replica that has failed with `RemovedFilesError`. It stays in doubt. */
+  async acceptRemoval(name: string): Promise<void> {
+    const { error } = this.#replicas.fault(name)!
+    this.#logger.warn({ partition: name, error: error.message }, 'partition goes on without its removed files')
+    if (soundEndOf(error) === undefined) this.#replicas.remove(name)
+    else await this.reload(name)
   }
 
   /** Runs the switch of a move to this directory. The checkpoints have `log` meanwhile, and `work` may call `adopt`. */
@@ -445,7 +458,8 @@ export class LogDirectory implements LogHost {
     let undo: (() => void) | undefined
     try {
       // Followers may have copied these batches, so the logs must not come back without them.
-      await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind())
+      await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind().catch(unlessRemoved))
+      await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.keepProducers().catch(unlessRemoved))
       await this.#journal.close()
       for (const log of before.values()) await log.abandon()
       for (const name of this.#undeleted) await this.remover.removeAtOnce(name)
@@ -508,6 +522,12 @@ export class LogDirectory implements LogHost {
     for (const log of logs) await log.abandon()
     this.syncNotes.close()
   }
+}
+
+/** Ignores the error of a log whose folder was removed. The load notices that, and the other logs must not wait for this one. */
+function unlessRemoved(error: unknown): void {
+  const cause = error instanceof StorageError ? error.cause : error
+  if (!(cause instanceof FileError && cause.systemCode === 'ENOENT')) throw error
 }
 
 /** The checkpoints have all that is known of a faulty replica. */

@@ -75,6 +75,7 @@ export class Placement {
     const reopening = this.#directories.find((directory) => directory.isReopening(name))
     if (reopening !== undefined) throw reopening.error ?? noDirectory()
     if (spec.isOnlyCopy !== true && integrity.awaitsRepair(name)) await integrity.loadAwaiting(name)
+    if (spec.isOnlyCopy === true && integrity.hasRemovedFiles(name)) await integrity.acceptRemoval(name)
     for (const directory of this.#directories) checkNotOlder(directory, name, spec)
     const checked = isFirst && spec.isNew !== true ? integrity.checkLoaded(name, spec) : undefined
     if (checked !== undefined) await checked

@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import { type LeaderEpoch, partitionName, type Uuid, zeroUuid } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { soundEndOf } from '../errors.ts'
+import { RemovedFilesError, soundEndOf } from '../errors.ts'
 import { releaseDamaged } from '../integrity/cut-records.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
 import { parsePartitionName } from '../own-files.ts'
@@ -80,6 +80,18 @@ export class ReplicaIntegrity {
     directory.marks.stopAwaitingRepair(name)
     await directory.guard(() => directory.reload(name))
     if (directory.replicas.fault(name) === undefined) this.#environment.probe.damagedLogs.value--
+  }
+
+  /** True if the replica is offline because its files were removed while the node ran. */
+  hasRemovedFiles(name: string): boolean {
+    return this.#faultyIn(name, 'damaged')?.replicas.fault(name)?.error instanceof RemovedFilesError
+  }
+
+  /** Only for a replica without others, which has no better copy to wait for. Throws `StorageError` if its directory fails. */
+  async acceptRemoval(name: string): Promise<void> {
+    const directory = this.#faultyIn(name, 'damaged')!
+    await directory.guard(() => directory.acceptRemoval(name))
+    this.countDamaged()
   }
 
   /** See `checkAgainstMetadata`. Undefined if there is nothing to do. Throws `StorageError` if a directory fails. */
@@ -177,6 +189,7 @@ export class ReplicaIntegrity {
       endOffset,
       highWatermark,
       isReadable,
+      needsCut: !(error instanceof RemovedFilesError),
       formerEnd,
     }
   }

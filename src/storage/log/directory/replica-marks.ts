@@ -1,7 +1,8 @@
 import { join } from 'node:path'
-import { Coalesced, type LeaderEpoch, type Offset, type Uuid } from '../../../foundation/base/index.ts'
+import { Coalesced, type LeaderEpoch, type Offset, type ProducerId, type Uuid } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
 import type { Files, Timers } from '../../../foundation/platform/index.ts'
+import type { CutTransaction } from '../integrity/cut-transactions.ts'
 import type { DirectoryFiles } from '../log-share.ts'
 import { linesInTurns, readLines } from './checkpoint-files.ts'
 
@@ -31,6 +32,8 @@ export interface Marks {
   readonly uploadedOffset?: Offset | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
+  /** The log ends these when it leads, if they are still open. An earlier release drops the mark. */
+  readonly cutTransactions?: readonly CutTransaction[] | undefined
   /** See `LogManager.noteAssigned`. An earlier release drops it when it stores the marks. */
   readonly assignment?: Assignment | undefined
 }
@@ -129,6 +132,21 @@ export class ReplicaMarks {
     return gapOffset
   }
 
+  /** A repair is about to cut off markers. An earlier attempt had more files to go by, so its results stay. */
+  noteCutTransactions(name: string, transactions: readonly CutTransaction[]): void {
+    const earlier = this.get(name).cutTransactions ?? []
+    const isNew = ({ producerId, firstOffset, result }: CutTransaction) =>
+      result !== 'open' && !earlier.some((each) => each.producerId === producerId && each.firstOffset === firstOffset)
+    const added = transactions.filter(isNew)
+    if (added.length > 0) this.#set(name, { cutTransactions: [...earlier, ...added] })
+  }
+
+  /** Every transaction that began below `stableOffset` has a marker that no truncation or crash can take. */
+  settleCutTransactions(name: string, stableOffset: Offset): void {
+    if (this.get(name).cutTransactions?.every(({ firstOffset }) => firstOffset < stableOffset))
+      this.#set(name, { cutTransactions: undefined })
+  }
+
   /** Must be durable before the log acknowledges a record that it hasn't synced. */
   beginUnsynced(name: string): void {
     this.#set(name, { isUnsynced: true })
@@ -164,9 +182,9 @@ export class ReplicaMarks {
     this.#set(name, { scrubbedMs })
   }
 
-  /** The upload and the scrub were those of another log of this name. */
+  /** The upload, the scrub and the repair were those of another log of this name. */
   forgetProgress(name: string): void {
-    this.#set(name, { uploadedOffset: undefined, scrubbedMs: undefined })
+    this.#set(name, { uploadedOffset: undefined, scrubbedMs: undefined, cutTransactions: undefined })
   }
 
   // Replicas that come and go
@@ -243,12 +261,13 @@ function textOf(marks: Marks): string {
   add('sparse', marks.mayHaveGaps)
   add('scrubbed', marks.scrubbedMs)
   add('uploaded', marks.uploadedOffset)
+  add('ending', marks.cutTransactions?.map((each) => `${each.producerId}@${each.firstOffset}@${each.result}`).join(','))
   add('assigned', assignment && `${assignment.topicId}@${assignment.position}@${assignment.leaderEpoch}`)
   return fields.join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, held, gap, sparse, scrubbed, uploaded, assigned } = Object.fromEntries(
+  const { id, doubt, unsynced, damaged, held, gap, sparse, scrubbed, uploaded, ending, assigned } = Object.fromEntries(
     fields.map((field) => field.split('=')),
   )
   const [topicId, position, epoch = -1] = assigned?.split('@') ?? []
@@ -263,5 +282,15 @@ function marksOf(fields: readonly string[]): Marks {
     mayHaveGaps: sparse === undefined ? undefined : sparse === 'true',
     uploadedOffset: uploaded === undefined ? undefined : Number(uploaded),
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
+    cutTransactions: ending?.split(',').map(cutTransactionOf),
+  }
+}
+
+function cutTransactionOf(text: string): CutTransaction {
+  const [producerId, firstOffset, result] = text.split('@')
+  return {
+    producerId: Number(producerId) as ProducerId,
+    firstOffset: Number(firstOffset),
+    result: result as CutTransaction['result'],
   }
 }

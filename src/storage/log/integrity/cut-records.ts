@@ -30,6 +30,7 @@ import type { SoundEnd } from './segment-check.ts'
 export type CutCause =
   | 'damaged'
   | 'truncated'
+  | 'torn'
   | 'tiering-off'
   | 'log-start'
   | 'repaired'
@@ -154,7 +155,7 @@ async function abandon(environment: Environment, kept: string | undefined, error
 }
 
 /** A refill needs it. */
-async function copyTopicId({ platform: { files } }: Environment, from: string, to: string): Promise<void> {
+export async function copyTopicId({ platform: { files } }: Environment, from: string, to: string): Promise<void> {
   const metadata = await files.readFile(join(from, partitionMetadataFile), 1024)
   if (metadata !== undefined) await replaceFile(files, to, partitionMetadataFile, metadata)
 }
@@ -271,7 +272,8 @@ export function hasBatch(log: CopiedLog, last: LastBatch | 'unknown'): boolean {
   return lastOffset < log.logEndOffset && log.epochForOffset(lastOffset) === last.leaderEpoch
 }
 
-async function copyEnd(
+/** Copies a range of `source` to a new file, and syncs that. */
+export async function copyEnd(
   { platform: { files } }: Environment,
   source: Pick<FileHandle, 'read'>,
   from: number,

@@ -11,7 +11,7 @@ import { localStartOf, readMarker, tieringMarkerFile } from '../tiering/tiering-
 import type { CheckedSegment } from './segment-check.ts'
 import type { Evidence } from './verdicts.ts'
 
-export interface InspectedLog extends Pick<KnownOffsets, 'recoveryPoint' | 'cleanedOffset'> {
+export interface InspectedLog extends Pick<KnownOffsets, 'recoveryPoint' | 'lacksRecoveryPoint' | 'cleanedOffset'> {
   readonly files: Files
   /** The partition's directory. */
   readonly directory: string
@@ -39,7 +39,7 @@ export async function evidenceAtEnd(
   { segment, endOffset, fault }: Pick<CheckedSegment, 'segment' | 'endOffset' | 'fault'>,
   nextOffset: Offset,
 ): Promise<Evidence> {
-  const isSynced = endOffset < log.recoveryPoint
+  const isSynced = endOffset < syncedBelow(log)
   if (fault !== undefined) return { finding: 'bad batch', isSynced }
   if (nextOffset === Number.POSITIVE_INFINITY) return { finding: 'end of log', isSynced }
   if (endOffset >= nextOffset || nextOffset <= log.localStartOffset) return { finding: 'nothing' }
@@ -73,6 +73,16 @@ export function evidenceWithoutSegments(known: Pick<KnownOffsets, 'recoveryPoint
 }
 
 /** Compaction takes only synced segments, so its end still vouches for them if the recovery point is lost. */
-function completeBelow({ recoveryPoint, cleanedOffset }: InspectedLog): Offset {
-  return Math.max(recoveryPoint, cleanedOffset)
+function completeBelow(log: InspectedLog): Offset {
+  return Math.max(syncedBelow(log), log.cleanedOffset)
+}
+
+/**
+ * The recovery point, or else the last roll that has a producer snapshot: that is written after the earlier segments are synced.
+ * A stored recovery point is not raised like that. It may have been lowered for a truncation that a crash then interrupted.
+ */
+export function syncedBelow({ recoveryPoint, lacksRecoveryPoint, listed }: InspectedLog): Offset {
+  if (lacksRecoveryPoint !== true) return recoveryPoint
+  const lastRoll = listed.segments.slice(1).findLast((baseOffset) => listed.has(baseOffset, 'snapshot'))
+  return Math.max(recoveryPoint, lastRoll ?? 0)
 }

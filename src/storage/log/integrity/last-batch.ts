@@ -81,7 +81,11 @@ async function scanFile({ platform, buffers }: LogEnvironment, path: string): Pr
 }
 
 /** The position of the first sound batch after `position`; undefined if the file has none. */
-async function nextBatchAfter(file: FileHandle, position: number, to: number): Promise<number | 'unknown' | undefined> {
+export async function nextBatchAfter(
+  file: Pick<FileHandle, 'read'>,
+  position: number,
+  to: number,
+): Promise<number | 'unknown' | undefined> {
   const bytes = Buffer.allocUnsafeSlow(Math.min(maxSearchBytes, to - position))
   const count = await file.read(bytes, position)
   for (let at = 1; at < count; at++) if (checkBatch(bytes, at, count) === 'ok') return position + at

@@ -10,6 +10,8 @@
  * `DamagedLogError`, and no file is changed. That is why there are two steps. `inspectSegments` only reads, and asks
  * `verdicts.ts`. `applyRecovery` changes the files once the whole log has been judged.
  *
+ * The recovery point may be lost or outdated, so a tail that looks torn may be damage after all. `torn-tail.ts` keeps a copy of it.
+ *
  * Sound batches above the recovery point need care too. If only the process has died, they may be in the page cache alone.
  * After a failed sync, the system may even count them as written though the disk lacks them, and another sync would do nothing.
  * So they are written again, synced, and read back from the disk before the log trusts them.
@@ -22,10 +24,12 @@ import { DamagedLogError, EpochMismatchError } from '../errors.ts'
 import type { LoadOptions } from '../load-options.ts'
 import { countingDown } from '../probe.ts'
 import { BufferedFile } from '../segments/buffered-file.ts'
+import type { PartitionFiles } from '../segments/partition-files.ts'
 import type { Segment } from '../segments/segment.ts'
-import { evidenceAtEnd, type InspectedLog } from './evidence.ts'
+import { evidenceAtEnd, type InspectedLog, syncedBelow } from './evidence.ts'
 import { contentOf, rewrite } from './rewrite.ts'
 import { type CheckedSegment, checkSegment, epochFault, lostEndFault } from './segment-check.ts'
+import { cutTail } from './torn-tail.ts'
 import { judge, stopsAtWrongEpoch, type Verdict } from './verdicts.ts'
 
 /** Rebuilt indexes wait in memory for the verdict on the whole log. Those of further segments are rebuilt once more. */
@@ -54,7 +58,8 @@ export function inspectSegments(
   segments: readonly Segment[],
   epochs: EpochCache,
 ): Promise<InspectedSegment[]> {
-  const { environment, recoveryPoint, checkFrom } = options
+  const { environment, checkFrom } = options
+  const syncedOffset = syncedBelow(log)
   const stored = new EpochCache()
   stored.load(epochs.entries)
   return countingDown(environment.probe.segmentsToRecover, segments.length, async (step) => {
@@ -67,9 +72,9 @@ export function inspectSegments(
       const evidence = await evidenceAtEnd(log, scanned, nextOffset)
       const verdict = judge(evidence, environment.isInCluster || isMarked)
       const found = evidence.isIndexed === true ? { ...scanned, fault: lostEndFault } : scanned
-      if (verdict === 'damaged') throw damaged(options, segment, found, epochs)
+      if (verdict === 'damaged') throw damaged(log, segment, found, epochs)
       // The stored indexes of a segment that has lost records are the only proof of that loss.
-      const isSettled = verdict === 'lost' || (verdict !== 'torn' && nextOffset <= recoveryPoint && !isMarked)
+      const isSettled = verdict === 'lost' || (verdict !== 'torn' && nextOffset <= syncedOffset && !isMarked)
       inspected.push({ segment, found, verdict, isSettled })
       if (verdict === 'torn') break
       if (isSettled) {
@@ -84,6 +89,7 @@ export function inspectSegments(
 /** Truncates a torn tail, and makes the rest durable. Returns the remaining ones of the log's `segments`. */
 export async function applyRecovery(
   options: LoadOptions,
+  listed: PartitionFiles,
   segments: readonly Segment[],
   inspected: readonly InspectedSegment[],
 ): Promise<Segment[]> {
@@ -105,7 +111,7 @@ export async function applyRecovery(
     indexCache.touchIfLoaded(segment)
   }
   const remaining = segments.slice(0, segments.indexOf(active) + 1)
-  if (verdict === 'torn') await cutTail(options, active, found, segments.slice(remaining.length))
+  if (verdict === 'torn') await cutTail(options, listed, active, found, segments.slice(remaining.length))
   else assert(remaining.length === segments.length, 'only a torn segment ends a log early')
   // The verdict on this gap needs the topic's settings, so `metadata-check.ts` gives it later.
   if (found.gapOffset !== undefined) await options.doubt('cut', found.endOffset, found.gapOffset)
@@ -165,32 +171,16 @@ async function scanSegment(
   return { ...found, unsyncedFrom }
 }
 
-async function cutTail(
-  { environment, directory, doubt }: LoadOptions,
-  segment: Segment,
-  { position, endOffset, fault = 'records are missing' }: CheckedSegment,
-  later: Segment[],
-): Promise<void> {
-  await doubt('cut', endOffset)
-  const cutBytes = later.reduce((sum, { sizeBytes }) => sum + sizeBytes, segment.sizeBytes - position)
-  const fields = { directory, logEndOffset: endOffset, file: segment.logName, position, cutBytes, torn: fault }
-  environment.logger.warn(fields, 'log truncated after its last sound batch')
-  for (const dropped of later.reverse()) await dropped.remove()
-  await segment.log.truncate(position)
-  segment.sizeBytes = position
-  segment.timestampCheck.reset()
-}
-
-function damaged(options: LoadOptions, segment: Segment, found: CheckedSegment, epochs: EpochCache): DamagedLogError {
+function damaged(log: InspectedLog, segment: Segment, found: CheckedSegment, epochs: EpochCache): DamagedLogError {
   const { position, endOffset, fault } = found
-  const path = fault === undefined ? options.directory : segment.log.path
+  const path = fault === undefined ? log.directory : segment.log.path
   const lastOffset = endOffset - 1
   // The stored epochs may be the damaged part, and then must not win an election.
   const leaderEpoch = found.leaderEpoch < 0 && fault !== epochFault ? epochs.epochAt(lastOffset) : found.leaderEpoch
   const Damage = fault === epochFault ? EpochMismatchError : DamagedLogError
   return new Damage(
     `Log ${path} is damaged at offset ${endOffset}${fault === undefined ? '' : ` (${fault})`}, although everything ` +
-      `below offset ${options.recoveryPoint} had been synced`,
+      `below offset ${syncedBelow(log)} had been synced`,
     path,
     { segment: segment.baseOffset, position, endOffset, leaderEpoch },
   )

@@ -9,11 +9,11 @@
  * |           |                                   |                                         | a wrong epoch     |              |
  * | `lost`    | Records are gone, and no copy can | Logs a warning, and serves the rest.    | Cuts nothing      | A fault      |
  * |           | bring them back                   | Readers skip the missing offsets        |                   |              |
- * | `torn`    | A crash interrupted a write       | A start truncates the log there, and    | Leaves it to the  | A fault      |
- * |           |                                   | puts the replica in doubt               | start             |              |
+ * | `torn`    | A crash interrupted a write       | A start truncates the log there, and    | Names it, or cuts | A fault      |
+ * |           |                                   | puts the replica in doubt               | it with a copy    |              |
  * | `damaged` | Synced records are bad or missing | Truncates nothing by itself. See below  | Cuts the log      | A fault      |
  *
- * The recovery point is the offset below which the log is known to be synced. A replica in doubt may have lost records
+ * The recovery point is the offset below which the log is known to be synced. If it is lost, `syncedBelow` stands in. A replica in doubt may have lost records
  * that it acknowledged, so an election prefers other replicas until it is in sync again.
  *
  * A start keeps a damaged log offline. A running node fails the reads of the damaged range, and doesn't compact it. In

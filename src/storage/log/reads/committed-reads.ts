@@ -23,8 +23,11 @@ export function readWithAborted(reader: LogReader, store: SegmentStore, options:
 
 function withAborted(read: Read, store: SegmentStore, fetchOffset: Offset): Read {
   if ('outOfRange' in read || read.sizeBytes === 0) return read
-  const aborted = findAborted(store, fetchOffset, () => endOffsetOf(read.chunks.at(-1)!))
-  if (aborted.length === 0) return read
+  const found = findAborted(store, fetchOffset, () => endOffsetOf(read.chunks.at(-1)!))
+  if (found.length === 0) return read
+  // The read may have skipped a lost segment. A client that never meets the marker would drop its producer's later records.
+  const { baseOffset } = new BatchView(read.chunks[0]!)
+  const aborted = baseOffset > fetchOffset ? found.filter(({ lastOffset }) => lastOffset >= baseOffset) : found
   const abortedTransactions = aborted.length === 1 ? aborted : inReadingOrder(aborted, read.chunks)
   return { chunks: read.chunks, sizeBytes: read.sizeBytes, abortedTransactions, release: () => read.release() }
 }

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { Coalesced, Deque } from '../../../foundation/base/index.ts'
-import type { Timer } from '../../../foundation/platform/index.ts'
+import { isDiskFull, type Timer } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import { leaderEpochFile } from '../directory/checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { EpochMismatchError, type StorageError, soundEndOf } from '../errors.ts'
 import { cutPartition } from '../integrity/cut-records.ts'
 import { deletedNameOf, removeOwnDirectory, removeOwnFile, renameOwn } from '../own-files.ts'
-import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
+import { hasRecords, PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 
 /** Limit on concurrent removals. Deleting thousands of partitions makes as many folders due a minute later. */
 const maxConcurrent = 4
@@ -93,16 +93,25 @@ export class FolderRemover {
     this.#logger.warn({ partition: name, keptIn }, 'log without a topic id moved away')
   }
 
-  /** Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. */
-  async cutDamaged(name: string, error: StorageError): Promise<void> {
+  /** Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. False if that doesn't fit. */
+  async cutDamaged(name: string, error: StorageError): Promise<boolean> {
     const path = join(this.#directory.path, name)
     const end = soundEndOf(error)
     await this.#environment.handles.whenClosedIn(path)
-    const keptIn = await cutPartition(this.#environment, path, end, 'damaged')
+    const { files } = this.#environment.platform
+    // A copy that fills the disk would fail the appends of all other logs, even if it is removed at once.
+    const segment = end && (await files.stat(join(path, segmentFileName(end.segment, 'log'))))
+    const copyBytes = (segment?.sizeBytes ?? 0) - (end?.position ?? 0)
+    if (copyBytes > 0 && (await files.space(path)).freeBytes < copyBytes) return false
+    const keptIn = await cutPartition(this.#environment, path, end, 'damaged').catch((cause: unknown) => {
+      if (!isDiskFull(cause)) throw cause
+    })
+    if (keptIn === undefined) return false
     // The load rebuilds the file from the batches.
     if (error instanceof EpochMismatchError) await removeOwnFile(this.#environment, join(path, leaderEpochFile))
     const fields = { partition: name, logEndOffset: end?.endOffset ?? 0, keptIn, error: error.message }
     this.#environment.logger.warn(fields, 'damaged log truncated, to be copied from its leader')
+    return true
   }
 
   removeLater(paths: readonly string[], delayMs: number): void {

@@ -27,7 +27,7 @@
  * restore, reset and superseded: their callers decide alone.
  *
  * These remove records without `admit`:
- * - A start finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
+ * - A start finishes removals that were admitted before a crash, and cuts a torn tail: see `integrity/torn-tail.ts`.
  * - A move removes its source once the log is in the copy.
  * - `rookery log repair` works on a stopped node, and saves its cuts.
  * - `tiered/deletion-marks.ts` deletes the uploads of a deleted topic, or of one whose tiering was switched off. They belong to no

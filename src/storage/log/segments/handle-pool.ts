@@ -234,6 +234,8 @@ export class PooledFile {
   readonly path: string
   /** Asks the file's writer for a sync, after which it can be closed. */
   onSyncWanted: (() => void) | undefined
+  /** False while `path` may still name the file that this one replaces. An open then fails as if the file were missing. */
+  isInPlace = true
   readonly #pool: HandlePool
   #handle: FileHandle | undefined
   #leases = 0
@@ -363,6 +365,7 @@ export class PooledFile {
   #open(mode: 'write' | 'create', mayExceedLimit = false): FileHandle {
     assert(!this.#discarded, 'a discarded file is not used again')
     if (this.#handle === undefined) {
+      if (!this.isInPlace) throw new FileError('open', this.path, 'ENOENT')
       this.#handle = this.#pool.openHandle(this.path, mode, mayExceedLimit)
       // Bytes that wait in memory keep it open, whoever has opened it.
       if (this.hasUnsyncedBytes) this.#pool.onWritten(this)

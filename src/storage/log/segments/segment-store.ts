@@ -301,7 +301,11 @@ export class SegmentStore {
     this.active.noteEnd()
     if (await this.active.storeIndexes()) this.#changedNames++
     if (this.#snapshotOffset === endOffset) return
-    for (const { segment } of this.#rolled) await segment.storeAborted()
+    for (const { segment } of this.#rolled.filter(({ segment }) => this.has(segment))) {
+      // The snapshot may have the offset of a roll, and then tells a start that the earlier segments are synced.
+      await segment.log.sync()
+      await segment.storeAborted()
+    }
     await this.active.storeAborted()
     await this.storeSnapshot(endOffset, snapshot())
     this.#changedNames++
@@ -335,6 +339,23 @@ export class SegmentStore {
   /** True if the roll at `offset` could not store its snapshot. The segment before it counts as closed all the same. */
   hasLostSnapshot(offset: Offset): boolean {
     return this.#lostSnapshots.includes(offset)
+  }
+
+  /** True if a roll's snapshot is lost or not written yet, and no later one is stored. */
+  get lacksSnapshot(): boolean {
+    const lastRoll = Math.max(this.#lostSnapshots.at(-1) ?? -1, this.#rolled.at(-1)?.snapshotOffset ?? -1)
+    return lastRoll > this.#snapshotOffset && lastRoll <= (this.#active?.baseOffset ?? -1)
+  }
+
+  /** Stores the producer state at the log end, on a full disk where `sync` may have stopped halfway. Durable when it resolves. */
+  async storeLastSnapshot(endOffset: Offset, snapshot: () => FileContent): Promise<void> {
+    const { files } = this.#environment.platform
+    for (const segment of this.#segments.slice(this.closed.length)) {
+      await segment.log.sync()
+      await segment.storeAborted()
+    }
+    await this.storeSnapshot(endOffset, snapshot())
+    await files.syncDirectory(this.directory)
   }
 
   /** The newest snapshot that is stored is at `offset`; -1: there is none. */

@@ -112,7 +112,7 @@ test.each([
 
 test('a recovery of many segments stores the indexes of each', async () => {
   await fillAndKill({}, 63)
-  lose(/sync-notes|index$/)
+  lose(/sync-notes|index$|snapshot$/)
   await start({})
   expect(host.disk.filesUnder(folder).filter((path) => path.endsWith('.timeindex'))).toHaveLength(12)
   expect(await simulation.run(readAll(log))).toHaveLength(63)

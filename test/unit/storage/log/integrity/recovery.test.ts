@@ -77,10 +77,10 @@ async function tamper(change: (platform: Platform) => Promise<void>): Promise<vo
   await kill()
 }
 
-/** A power loss that keeps all records, but no note of their syncs. */
+/** A power loss that keeps all records, but no sign of their syncs. */
 async function crashWithoutNotes(): Promise<void> {
   await kill()
-  for (const path of host.disk.filesUnder(directory)) if (path.includes('sync-notes')) host.disk.loseFile(path)
+  for (const path of host.disk.filesUnder(directory)) if (/sync-notes|snapshot$/.test(path)) host.disk.loseFile(path)
 }
 
 const overwrite = (path: string, position: number, bytes: Buffer) => async (platform: Platform) => {
@@ -172,7 +172,7 @@ describe('after a crash', () => {
     }
   })
 
-  test('segments behind a torn one are dropped', async () => {
+  test('segments behind a torn one leave the log', async () => {
     fill(30)
     await simulation.run(log.flush())
     await crashWithoutNotes()

@@ -1,0 +1,80 @@
+import { describe, expect, test } from 'vitest'
+import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
+import { buildControlBatch } from '../../../../../src/foundation/protocol/index.ts'
+import type { PartitionLog } from '../../../../../src/storage/log/index.ts'
+import { DiskStage, oldId } from '../directory/stage.ts'
+import { appended, batchOf, idempotent, type Keys } from '../support.ts'
+import { readCommitted } from '../transaction-support.ts'
+import { fileOf, kill, lose, plan, repair } from './repair-stage.ts'
+
+const data = (text: string, sequence = 0) => batchOf(1, text, { ...idempotent(7, 0, sequence), transactional: true })
+const plain = () => batchOf(1, 'a plain record')
+const marker = (type: 'commit' | 'abort') =>
+  buildControlBatch({ type, producerId: 7, producerEpoch: 0, coordinatorEpoch: 3, timestamp: 1 })
+const leaderEpoch = 2 as LeaderEpoch
+
+async function write(stage: DiskStage, log: PartitionLog, batches: readonly Buffer[]): Promise<void> {
+  for (const batch of batches) appended(log, batch, { origin: 'coordinator', leaderEpoch })
+  await stage.write(log, 0)
+}
+
+async function stoppedAfter(batches: readonly Buffer[], end: 'stop' | 'kill', keys: Keys = {}): Promise<DiskStage> {
+  const stage = await DiskStage.start()
+  await write(stage, await stage.open(oldId, keys), batches)
+  if (end === 'stop') await stage.run(stage.logs.close())
+  else kill(stage)
+  return stage
+}
+
+/** Starts the node, lets the producer commit one more transaction, and returns what a consumer then gets. */
+async function valuesAfterNextCommit(stage: DiskStage, sequence = 1): Promise<(string | null)[]> {
+  await stage.start()
+  const log = await stage.open(oldId)
+  log.assignEpochStart(leaderEpoch)
+  await write(stage, log, [data('next', sequence), marker('commit')])
+  return (await stage.run(readCommitted(log))).map(({ value }) => value)
+}
+
+describe.each(['stop', 'kill'] as const)('after a %s, a repair that cuts', (end) => {
+  test.each([
+    ['an abort marker', [plain(), marker('abort')], 'abort', ['next-0']],
+    [
+      'a commit marker',
+      [plain(), marker('commit'), data('later', 1), marker('abort')],
+      'commit',
+      ['first-0', 'next-0'],
+    ],
+    ['a damaged abort marker', [marker('abort'), data('later', 1), marker('commit')], /abort|unknown/, ['next-0']],
+    ['no marker', [plain(), plain()], 'open', ['first-0', 'next-0']],
+  ])("%s off gives the transaction's remaining records their own result", async (_, rest, result, values) => {
+    const stage = await stoppedAfter([data('first'), ...rest.map((batch) => Buffer.from(batch))], end)
+    stage.disk.flipBit(fileOf(0), data('first').length + 65)
+    const transactions = [{ producerId: 7, firstOffset: 0, result: expect.stringMatching(result) }]
+    expect((await plan(stage)).partitions).toMatchObject([{ action: 'cut', transactions }])
+    await repair(stage)
+    expect(await valuesAfterNextCommit(stage)).toEqual(values)
+  })
+})
+
+test('a replica appends a cut marker only when it leads, and remembers it until then', async () => {
+  const stage = await stoppedAfter([data('first'), plain(), marker('abort')], 'stop')
+  stage.disk.flipBit(fileOf(0), data('first').length + 65)
+  await repair(stage)
+  await stage.start()
+  expect((await stage.open(oldId)).logEndOffset).toBe(1)
+  await stage.run(stage.logs.close())
+  expect(await valuesAfterNextCommit(stage)).toEqual(['next-0'])
+  await stage.run(stage.logs.close())
+  expect(stage.filesWith(/ending=/)).toEqual([])
+})
+
+test.each(['start', 'repair', 'repair that accepts the loss'])(
+  'after the loss of the segment with an abort marker, a %s serves no aborted record and every later one',
+  async (step) => {
+    const batches = [data('aborted'), marker('abort'), data('committed', 1), marker('commit')]
+    const stage = await stoppedAfter(batches, 'stop', { 'internal.segment.bytes': 120 })
+    lose(stage, /01\.log$/)
+    if (step !== 'start') await repair(stage, step !== 'repair')
+    expect(await valuesAfterNextCommit(stage, 2)).toEqual(['committed-0', 'next-0'])
+  },
+)
