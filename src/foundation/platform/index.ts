@@ -105,7 +105,7 @@ export { createAuthority, issueCertificate, type KeyAndCertificate } from './rea
 export { createClientPlatform } from './real/client-platform.ts'
 export { directoryLockHolder } from './real/disk/directory-lock.ts'
 export { machineFiles } from './real/disk/files.ts'
-export { fileErrorOfLevel, loadLevel } from './real/disk/level.ts'
+export { fileErrorOfLevel, loadLevel, tryHardLink } from './real/disk/level.ts'
 export { checkLockedPath } from './real/disk/locked-paths.ts'
 export { createHdrHistogram } from './real/hdr-histogram.ts'
 export { areTimersFaked, isDateFaked, nativeTimers } from './real/native-timers.ts'

@@ -22,7 +22,7 @@ const segmentFileExtension =
 const logDirectoryFileName =
   /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint(?:\.ids)?|(?:log-move|replica-marks)-checkpoint|\.rookery-(?:integrity|runs|counters)|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
 const metadataLogFileName =
-  /^(?:\d+\.(?:ldb|sst|log|dbtmp)|MANIFEST-\d+|CURRENT|LOCK|LOG(?:\.old)?|quorum-state(?:\.tmp)?)$/
+  /^(?:\d+\.(?:ldb|sst|log(?:\.kept)?|dbtmp)|MANIFEST-\d+|CURRENT|LOCK|LOG(?:\.old)?|quorum-state(?:\.tmp)?)$/
 /** See `integrity/cut-records.ts`. */
 export const cutRecordsFolder = 'cut-records'
 /** See `removal/stray-logs.ts`. */

@@ -8,6 +8,7 @@ import {
   loadLevel,
 } from '../../../foundation/platform/index.ts'
 import { RaftStorageError } from './errors.ts'
+import { findSkippedLog, keepLogs, releaseLogs, restoreLogs } from './kept-logs.ts'
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 
 /** How much an iterator fetches at once: with Level's 16 KiB, most of the time of a start goes into asking for more. */
@@ -23,8 +24,8 @@ interface Compactable {
  * instance.
  *
  * Level opens without an error after a damaged write-ahead log and skips what it can't read: whoever reads from it has
- * to check that all is there. It also skips a write-ahead log that it cannot open, and then deletes that file. So `files`
- * reads those logs first, and an error of the disk ends the opening while the entries are still there.
+ * to check that all is there. It also skips a write-ahead log that it cannot open, and then deletes that file. Such an
+ * opening fails here, and `kept-logs.ts` saves the entries for the next one.
  */
 export async function openLevelStore(directory: string, files: Files): Promise<KeyValueStore> {
   const Level = await loadLevel()
@@ -34,7 +35,7 @@ export async function openLevelStore(directory: string, files: Files): Promise<K
     throw new RaftStorageError(`${reason} the Raft log in ${directory}: ${detail}`, { cause })
   }
   // Before the constructor, which begins to open the store.
-  await readWriteAheadLogs(files, directory).catch(failToOpen)
+  await keepLogs(files, directory).catch(failToOpen)
   const level = new Level<Uint8Array, Uint8Array>(directory, {
     keyEncoding: 'view',
     valueEncoding: 'view',
@@ -52,6 +53,15 @@ export async function openLevelStore(directory: string, files: Files): Promise<K
     }
   }
   await open(true).catch(failToOpen)
+  try {
+    const skipped = await findSkippedLog(files, directory)
+    if (skipped !== undefined) throw new Error(skipped)
+  } catch (error) {
+    await level.close()
+    await restoreLogs(files, directory).catch(failToOpen)
+    failToOpen(error)
+  }
+  await releaseLogs(files, directory).catch((error: unknown) => level.close().then(() => failToOpen(error)))
   /** Level's calls run on separate threads and can reorder, so each waits for the previous one. */
   let last: Promise<unknown> = Promise.resolve()
   let isClosed = false
@@ -117,11 +127,6 @@ export async function forgetUnfinishedStore(files: Files, directory: string): Pr
   if ((await files.readFile(current, first.length))?.toString() !== first) return
   // A damaged CURRENT may name that file too.
   if (!(await hasContent(files, directory, /\.(?:log|ldb|sst)$/))) await files.remove(current)
-}
-
-async function readWriteAheadLogs(files: Files, directory: string): Promise<void> {
-  for (const { name } of (await files.list(directory)) ?? [])
-    if (name.endsWith('.log')) await files.readFile(`${directory}/${name}`, Number.MAX_SAFE_INTEGER)
 }
 
 async function hasContent(files: Files, directory: string, names: RegExp): Promise<boolean> {

@@ -1,3 +1,4 @@
+import { link } from 'node:fs/promises'
 import { messageOf } from '../../../base/index.ts'
 import { FileError, UnsupportedSystemError } from '../../errors.ts'
 
@@ -29,4 +30,9 @@ export async function loadLevel() {
 export function fileErrorOfLevel(error: unknown, operation: string, path: string): FileError | undefined {
   const found = Object.entries(systemCodes).find(([, pattern]) => pattern.test(messageOf(error)))
   return found && new FileError(operation, path, found[0], { cause: error })
+}
+
+/** Gives a file of LevelDB a second name, which takes no room. Does nothing on a file system that refuses hard links. */
+export async function tryHardLink(path: string, linkPath: string): Promise<void> {
+  await link(path, linkPath).catch(() => {})
 }

@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { openLevelStore } from '../../../../../src/control-plane/raft/storage/level-store.ts'
 import { createRealPlatform, FileError, loadLevel } from '../../../../../src/foundation/platform/index.ts'
 
@@ -101,4 +101,52 @@ test('an opening that cannot read the write-ahead log fails, and leaves its entr
   const again = await openLevelStore(directory, files)
   expect(await again.get(key)).toHaveLength(5)
   await again.close()
+})
+
+describe('a write-ahead log that Level skips and deletes', () => {
+  /** Returns the directory of a closed store, after such an opening. */
+  async function afterSkipping(beforeReturn = () => {}): Promise<string> {
+    const { directory, store, filesLike } = await opened()
+    await store.batch(put, { sync: true })
+    await store.close()
+    const { open } = level
+    const spy = vi.spyOn(level, 'open').mockImplementation(async function (
+      this: typeof level,
+      ...args: Parameters<typeof open>
+    ) {
+      spy.mockRestore()
+      for (const name of filesLike(/\.log$/)) rmSync(join(directory, name))
+      await open.apply(this, args)
+      writeFileSync(join(directory, 'LOG'), 'Ignoring error IO error: 000003.log: Too many open files\n')
+      beforeReturn()
+    } as never)
+    await expect(openLevelStore(directory, files)).rejects.toThrow(/Cannot open the Raft log.*(open files|EMFILE)/)
+    return directory
+  }
+
+  test.each([
+    ['the same opening', () => {}],
+    [
+      'the next opening, if the descriptors stay short',
+      () => void vi.spyOn(files, 'rename').mockRejectedValueOnce(new FileError('rename', 'log', 'EMFILE')),
+    ],
+  ])('is put back by %s', async (_, beforeReturn) => {
+    const directory = await afterSkipping(beforeReturn)
+    const again = await openLevelStore(directory, files)
+    expect(await again.get(key)).toHaveLength(5)
+    await again.close()
+    expect(readdirSync(directory).filter((name) => name.endsWith('.kept'))).toEqual([])
+  })
+
+  test('is not put back over what an earlier release has written since', async () => {
+    const directory = await afterSkipping(
+      () => void vi.spyOn(files, 'rename').mockRejectedValueOnce(new FileError('rename', 'log', 'EMFILE')),
+    )
+    const earlier = new (await loadLevel())(directory)
+    await earlier.put('key', 'a later value')
+    await earlier.close()
+    const again = await openLevelStore(directory, files)
+    expect(await again.get(key)).toHaveLength('a later value'.length)
+    await again.close()
+  })
 })
