@@ -47,6 +47,7 @@
  *     core/snapshot-receiver.ts  chunks come in    voter-change.ts           a voter is added or removed
  *     storage/full-disk.ts waits for room           transport.ts              the port to the peers
  *     rescue.ts            going on without a majority    core/divergence.ts  a log of another history
+ *     storage/kept-logs.ts saves what Level would skip
  *
  * All runs on the event loop. Sources: Ongaro's thesis (membership §4, its correction on raft-dev of 2015, transfer
  * §3.10, pre-vote §9.6, check quorum §6.2), KIP-853 for directory ids, "Raft" §5 for the section numbers in

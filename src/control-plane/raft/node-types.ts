@@ -35,6 +35,7 @@ export interface RaftNodeOptions {
 /** The subset of pino's logger that Raft uses. */
 export interface RaftLogger {
   info(fields: object, message: string): void
+  warn(fields: object, message: string): void
   error(fields: object, message: string): void
 }
 

@@ -15,7 +15,7 @@
  * no other node could take over.
  */
 import { assert, type Deferred, deferred, messageOf, type Uuid } from '../../foundation/base/index.ts'
-import { nextTurn, type Timers } from '../../foundation/platform/index.ts'
+import { type Clock, nextTurn, type Timers } from '../../foundation/platform/index.ts'
 import { RaftLog } from './core/log.ts'
 import { hasVoter } from './core/membership.ts'
 import type { ProgressView } from './core/progress.ts'
@@ -62,6 +62,8 @@ const maxInboxBytes = 64 << 20
 const changeTimeouts = 30
 /** Time limit for a new leader to appear after a transfer, in election timeouts. */
 const handoverTimeouts = 3
+/** The least time between two warnings of one slow voter. */
+const slowWarningMs = 60_000
 
 /** Set the listeners before `start`. They are called synchronously, in order, and never while another one runs. */
 export class RaftNode {
@@ -72,6 +74,9 @@ export class RaftNode {
   readonly #ticker: Ticker
   readonly #slowWrite: SlowWrite
   readonly #timers: Timers
+  readonly #clock: Clock
+  /** The monotonic time of the last warning, by slow voter. */
+  readonly #warnedMs = new Map<NodeId, number>()
   readonly #logger: RaftLogger
   readonly #probe: RaftProbe | undefined
   readonly #tickMs: number
@@ -111,6 +116,7 @@ export class RaftNode {
     this.#transport = transport
     this.#ticker = new Ticker(platform, tickMs, () => this.#noteTick())
     this.#timers = platform.timers
+    this.#clock = platform.clock
     this.#logger = options.logger
     this.#tickMs = tickMs
     const { log, hardState, partialSnapshot } = storage
@@ -131,6 +137,7 @@ export class RaftNode {
       electionTicks: this.#config.electionTicks,
       send: (message) => transport?.send(message),
       onChange: () => this.#guard(() => this.#tell(this.#stallListeners, undefined)),
+      onSlow: () => this.#warnOfSlowVoter(id),
     })
     this.#core.setContacts(options.contacts ?? [])
     this.#appliedIndex = log.snapshot.index
@@ -452,7 +459,7 @@ export class RaftNode {
   }
 
   #enqueueMessage(message: Message): void {
-    if (this.#lifecycle === 'running') this.#slowWrite.onMessage(message)
+    if (this.#lifecycle === 'running' && !this.#slowWrite.onMessage(message)) return
     const bytes = payloadOf(message)
     if (this.#inbox.length >= maxInboxMessages || this.#inboxBytes + bytes > maxInboxBytes) return
     this.#inboxBytes += bytes
@@ -510,7 +517,18 @@ export class RaftNode {
     if (this.#isTickDue) {
       this.#isTickDue = false
       this.#core.tick()
+      for (const id of this.#core.slowVoterIds) this.#warnOfSlowVoter(id)
     }
+  }
+
+  /** Both the leader and the voter itself warn. A sole voter delays no election, and has its own message for a full disk. */
+  #warnOfSlowVoter(voterId: NodeId): void {
+    const nowMs = this.#clock.monotonic()
+    if (this.#isOnlyVoter || (voterId === this.#core.id && !this.#core.hasVote)) return
+    if (nowMs - (this.#warnedMs.get(voterId) ?? Number.NEGATIVE_INFINITY) < slowWarningMs) return
+    this.#warnedMs.set(voterId, nowMs)
+    const fields = { voterId, waitedMs: this.#config.electionTicks * this.#tickMs }
+    this.#logger.warn(fields, 'disk of a voter is slow, which delays elections and changes of the metadata')
   }
 
   /** Assembles the leader's snapshot if this `Ready` held its last chunk. */

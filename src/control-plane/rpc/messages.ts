@@ -71,7 +71,7 @@ export interface RaftBodies {
     readonly readRound: number
     readonly isDiverged?: boolean
   }
-  readonly heartbeatAnswer: { readonly readRound: number }
+  readonly heartbeatAnswer: { readonly readRound: number; readonly isWriting?: boolean }
   readonly snapshotChunk: {
     readonly header?: RaftSnapshotHeader | null
     readonly offset: number

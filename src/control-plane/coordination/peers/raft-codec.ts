@@ -39,7 +39,7 @@ export function fromWire(wire: RaftMessage): Message {
     case 'heartbeat':
       return { ...envelope, type: 'heartbeat', ...heartbeatFrom(wire.heartbeat!) }
     case 'heartbeatAnswer':
-      return { ...envelope, type: 'heartbeatAnswer', readRound: natural(wire.heartbeatAnswer!.readRound, 'read_round') }
+      return { ...envelope, type: 'heartbeatAnswer', ...heartbeatAnswerFrom(wire.heartbeatAnswer!) }
     case 'snapshotChunk':
       return { ...envelope, type: 'snapshotChunk', ...chunkFrom(wire.snapshotChunk!) }
     case 'snapshotChunkAnswer':
@@ -85,7 +85,7 @@ function bodyOf(message: Message): Omit<RaftMessage, 'from' | 'fromDirectoryId' 
     case 'heartbeat':
       return { heartbeat: pick(message, ['commitIndex', 'commitTerm', 'readRound', 'isDiverged']) }
     case 'heartbeatAnswer':
-      return { heartbeatAnswer: { readRound: message.readRound } }
+      return { heartbeatAnswer: pick(message, ['readRound', 'isWriting']) }
     case 'snapshotChunk':
       return { snapshotChunk: { ...pick(message, ['offset', 'data', 'crc']), header: headerToWire(message.header) } }
     case 'snapshotChunkAnswer':
@@ -163,6 +163,10 @@ function heartbeatFrom(wire: RaftBodies['heartbeat']) {
     readRound: natural(wire.readRound, 'read_round'),
     ...(wire.isDiverged && { isDiverged: true }),
   }
+}
+
+function heartbeatAnswerFrom(wire: RaftBodies['heartbeatAnswer']) {
+  return { readRound: natural(wire.readRound, 'read_round'), ...(wire.isWriting && { isWriting: true }) }
 }
 
 function chunkFrom(wire: RaftBodies['snapshotChunk']) {

@@ -22,7 +22,7 @@ import { assert, type Uuid } from '../../../foundation/base/index.ts'
 import { crcAt, divergedError } from './divergence.ts'
 import type { RaftLog } from './log.ts'
 import { hasVoter } from './membership.ts'
-import { Inflights, Progress } from './progress.ts'
+import { Inflights, Progress, type ProgressView } from './progress.ts'
 import { majority } from './quorum.ts'
 import type {
   AppendAnswerMessage,
@@ -95,7 +95,7 @@ export class Followers {
     this.#progress.clear()
   }
 
-  isHeard(progress: Progress): boolean {
+  isHeard(progress: ProgressView): boolean {
     return this.#options.ticks() - progress.lastContactTick < this.#options.config.electionTicks
   }
 
@@ -103,13 +103,20 @@ export class Followers {
     return id === this.#options.id && directoryId === this.#options.directoryId
   }
 
-  /** Whether a majority of the voters is heard. */
+  /** True if it is not heard, but says that it waits for its disk. */
+  isWriting(progress: ProgressView): boolean {
+    const { ticks, config } = this.#options
+    return !this.isHeard(progress) && ticks() - progress.lastWritingTick < config.electionTicks
+  }
+
+  /** Whether a majority of the voters is heard, or writing. */
   get hasQuorumContact(): boolean {
     const { voters } = this.#log.membership
     let heard = 0
     for (const voter of voters) {
       const progress = this.ofVoter(voter)
-      if (this.isSelf(voter) || (progress !== undefined && this.isHeard(progress))) heard++
+      if (this.isSelf(voter) || (progress !== undefined && (this.isHeard(progress) || this.isWriting(progress))))
+        heard++
     }
     return heard >= majority(voters.length)
   }

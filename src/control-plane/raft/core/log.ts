@@ -170,6 +170,13 @@ export class RaftLog {
     for (const entry of entries) this.#unstable.push(entry)
   }
 
+  /** Drops a leader's own entries after `index`. No `Ready` may have had them yet, so no node has counted or stored them. */
+  dropAbove(index: LogIndex): void {
+    assert(index >= this.stableIndex && index >= this.#commitIndex, 'only entries that no node has are dropped')
+    while (this.#memberships.at(-1)!.index > index) this.#memberships.pop()
+    this.#unstable = this.#unstable.slice(0, index - this.stableIndex)
+  }
+
   /**
    * Finds the last entry at or below `index` whose term is at most `term`. Returns term 0 if it is compacted. A log
    * with `term` at `index` cannot match this one after that entry, so whole terms are skipped at once.

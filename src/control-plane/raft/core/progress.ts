@@ -60,6 +60,7 @@ export type ProgressView = Readonly<
     | 'isDiverged'
     | 'inflights'
     | 'lastContactTick'
+    | 'lastWritingTick'
     | 'lastCaughtUpTick'
     | 'transfer'
   >
@@ -96,6 +97,8 @@ export class Progress {
   readonly directoryId: Uuid
   /** Tick of the last message from it in this term. */
   lastContactTick: number
+  /** Tick at which it last said that it waits for its disk. That counts only for check quorum. */
+  lastWritingTick = Number.NEGATIVE_INFINITY
   /** Tick at which it last had all that the leader had. */
   lastCaughtUpTick = 0
   /** In state `snapshot` only. */

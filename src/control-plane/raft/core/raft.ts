@@ -25,6 +25,9 @@
  * - Check quorum: a leader that has not heard from a majority within an election timeout steps down. Otherwise the first two
  *   rules could keep a useless leader in office.
  *
+ * A vote is answered only once it is on disk, which may take longer than any timeout. So a candidate whose time is up goes on
+ * counting the votes of its term during its next pre-vote. If a majority had not even answered, it also waits longer next time.
+ *
  * The last 'config' entry of the log names the voters (thesis §4), each by node id and directory id. So a voter that returns
  * with an empty disk is another node, whose vote does not count. Such nodes are observers: they get the log if they ask for it,
  * and never campaign. They still answer vote requests, because an entry that they have not seen yet may have made them voters.
@@ -38,7 +41,7 @@ import type { RaftLog } from './log.ts'
 import { encodeMembership, hasVoter, votersChanged } from './membership.ts'
 import type { MembershipOutcome, MembershipRefusal, ProposeOutcome, TransferRefusal } from './outcomes.ts'
 import type { Progress, ProgressView } from './progress.ts'
-import { reachedByMajority, tally } from './quorum.ts'
+import { majority, reachedByMajority, tally } from './quorum.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import type {
   AppendAnswerMessage,
@@ -92,6 +95,13 @@ const quickCampaigns = 5
 const quickCampaignTicks = 3
 /** The votes need a round trip and two synced writes. */
 const quickVoteTicks = 4
+/** A candidate's timeout doubles at most this often. */
+const maxTimeoutDoublings = 2
+/** Limit on the wait of `awaitSlowVotes`, in election timeouts. */
+const maxVoteTimeouts = 5
+/** For this many election timeouts, the duration of an election counts as an estimate of the next one's. */
+const recentTimeouts = 60
+
 /** One member of the quorum. The header of this file has its states and its rules. */
 export class RaftCore {
   readonly id: NodeId
@@ -110,7 +120,7 @@ export class RaftCore {
 
   /** Ticks since start: the core's only notion of time. */
   #ticks = 0
-  /** Follower: since the leader was heard or a vote given. Candidates: since the campaign began. */
+  /** Follower: since the leader was heard or a vote given. Candidates: since the campaign began. Negative while slow votes are awaited. */
   #electionElapsed = 0
   #electionTimeout = 0
   #heartbeatElapsed = 0
@@ -121,6 +131,12 @@ export class RaftCore {
   #hintsBelievedFromTick = 0
   /** Answers to the present campaign, the own one included. */
   readonly #votes = new Map<NodeId, boolean>()
+  /** Pre-candidate only: the answers to its campaign in the present term, which has timed out. */
+  #lateVotes: Map<NodeId, boolean> | undefined
+  /** Campaigns since the last leader that timed out before a majority had answered. A split vote doesn't count. */
+  #unansweredCampaigns = 0
+  /** When the last campaign asked for votes, and when it was won. */
+  readonly #campaign = { beganTick: 0, wonTick: 0 }
   readonly #followers: Followers
   /** Leader only: the leadership transfer in progress. */
   #transfer: { readonly to: NodeId; readonly deadlineTick: number; isAsked: boolean } | undefined
@@ -232,6 +248,28 @@ export class RaftCore {
     return this.#followers.all
   }
 
+  /** Leader only: the voters that have done nothing but wait for their disks for an election timeout. */
+  get slowVoterIds(): NodeId[] {
+    return [...this.#followers.all].flatMap(([id, progress]) => (this.#followers.isWriting(progress) ? id : []))
+  }
+
+  /**
+   * The ticks for which this leader has waited for the other voters' votes; 0 if that is long ago, and in other roles. Its own
+   * write doesn't count, because no tick reaches the core meanwhile.
+   */
+  get recentVoteTicks(): number {
+    const { beganTick, wonTick } = this.#campaign
+    const isRecent = this.#ticks - wonTick < recentTimeouts * this.#config.electionTicks
+    return this.#role === 'leader' && isRecent ? wonTick - beganTick : 0
+  }
+
+  /** Heartbeats for the other voters that carry no commit index. A leader may send them in any state. */
+  bareHeartbeats(): Message[] {
+    const envelope = { from: this.id, fromDirectoryId: this.directoryId, term: this.#term }
+    const empty = { type: 'heartbeat', commitIndex: noIndex, commitTerm: noTerm, readRound: 0 } as const
+    return this.membership.voters.flatMap(({ id }) => (id === this.id ? [] : { ...envelope, ...empty, to: id }))
+  }
+
   // ---- time and elections ----
 
   /** One unit of time passed. */
@@ -290,6 +328,10 @@ export class RaftCore {
     if (this.#role === 'leader' || !this.#mayCampaign) return
     // The last pre-vote had no result. All voters in this node's log may have been replaced while the node was down.
     if (this.#role === 'preCandidate') this.#askForLog(this.#contacts.filter((id) => !this.#isVoterId(id)))
+    if (this.#role === 'candidate') {
+      if (this.#votes.size < majority(this.membership.voters.length)) this.#unansweredCampaigns++
+      this.#lateVotes = new Map(this.#votes)
+    }
     this.#role = 'preCandidate'
     this.#leaderId = null
     if (this.#quickCampaignsLeft > 0) this.#quickCampaignsLeft--
@@ -319,6 +361,17 @@ export class RaftCore {
     this.#resetElectionTimer()
   }
 
+  /**
+   * This node's vote took `ticks` to store, so the votes of others may take as long. It gives the election that much time, and
+   * meanwhile neither campaigns nor grants a pre-vote. No effect if the election is over.
+   */
+  awaitSlowVotes(ticks: number): void {
+    if (this.#leaderId !== null) return
+    this.#quickCampaignsLeft = 0
+    this.#resetElectionTimer()
+    this.#electionElapsed = -Math.min(ticks, maxVoteTimeouts * this.#config.electionTicks)
+  }
+
   #becomeFollower(term: Term, leaderId: NodeId | null): void {
     assert(term >= this.#term, 'a term never goes back')
     if (term > this.#term) {
@@ -330,6 +383,7 @@ export class RaftCore {
     this.#leaderId = leaderId
     this.#followers.clear()
     this.#votes.clear()
+    this.#lateVotes = undefined
     this.#transfer = undefined
     this.#uncommittedBytes = 0
     this.#broadcastPending = false
@@ -342,7 +396,9 @@ export class RaftCore {
     this.#votedDirectoryId = this.directoryId
     this.#role = 'candidate'
     this.#leaderId = null
+    this.#campaign.beganTick = this.#ticks
     this.#votes.clear()
+    this.#lateVotes = undefined
     this.#resetElectionTimer()
     this.#sendToOthers(this.#vote(isTransfer))
     // The own vote is counted in `advance`: a crash before the write could otherwise vote twice in this term.
@@ -361,8 +417,11 @@ export class RaftCore {
   #becomeLeader(): void {
     assert(this.#role === 'candidate', 'only a candidate is elected')
     this.#role = 'leader'
+    this.#campaign.wonTick = this.#ticks
     this.#leaderId = this.id
     this.#votes.clear()
+    this.#lateVotes = undefined
+    this.#unansweredCampaigns = 0
     this.#forgotten = undefined
     this.#quickCampaignsLeft = 0
     this.#heartbeatElapsed = 0
@@ -392,6 +451,7 @@ export class RaftCore {
     } else {
       this.#electionTimeout = 1 + random.int(quickCampaignTicks)
     }
+    if (this.#role === 'candidate') this.#electionTimeout <<= Math.min(this.#unansweredCampaigns, maxTimeoutDoublings)
   }
 
   #countVote(voter: NodeId, directoryId: Uuid, granted: boolean): void {
@@ -401,6 +461,16 @@ export class RaftCore {
     if (result === 'lost') this.#becomeFollower(this.#term, null)
     else if (result === 'won' && this.#role === 'preCandidate') this.#becomeCandidate(false)
     else if (result === 'won' && this.#role === 'candidate') this.#becomeLeader()
+  }
+
+  /** A pre-vote has changed neither the term nor the log, so the votes of this term are as good as they were. */
+  #countLateVote(voter: NodeId, directoryId: Uuid, granted: boolean): void {
+    const votes = this.#lateVotes
+    if (votes === undefined || !hasVoter(this.membership, voter, directoryId)) return
+    if (!votes.has(voter)) votes.set(voter, granted)
+    if (tally(votes.values(), this.membership.voters.length) !== 'won') return
+    this.#role = 'candidate'
+    this.#becomeLeader()
   }
 
   // ---- messages ----
@@ -436,6 +506,7 @@ export class RaftCore {
         break
       case 'voteAnswer':
         if (this.#role === 'candidate') this.#countVote(message.from, message.fromDirectoryId, message.granted)
+        else this.#countLateVote(message.from, message.fromDirectoryId, message.granted)
         break
       case 'append':
         this.#heardFromLeader(message.from)
@@ -481,7 +552,11 @@ export class RaftCore {
       case 'preVote':
       case 'vote':
         if (this.#sticksToLeaderAgainst(message)) return false
-        if (message.type === 'vote') this.#becomeFollower(message.term, null)
+        if (message.type === 'preVote') return this.#electionElapsed >= 0
+        // The successor lacks the proposals that came during the last write. With them, this node would refuse it its vote.
+        if (message.isTransfer && this.#role === 'leader')
+          this.#log.dropAbove(this.#inProgress?.lastEntry?.index ?? this.#log.stableIndex)
+        this.#becomeFollower(message.term, null)
         return true
       case 'preVoteAnswer':
         // A grant carries the proposed term, which no node has entered yet.
@@ -550,6 +625,7 @@ export class RaftCore {
 
   #heardFromLeader(leader: NodeId): void {
     assert(this.#role !== 'leader', 'a term has one leader')
+    this.#unansweredCampaigns = 0
     if (this.#forgotten !== undefined) {
       const wasAlive = this.#forgotten.leader === leader && this.#forgotten.term === this.#term
       if (wasAlive) this.#hintsBelievedFromTick = this.#ticks + this.#config.falseHintTicks
@@ -809,6 +885,11 @@ export class RaftCore {
   }
 
   #handleHeartbeatAnswer(message: Message & { type: 'heartbeatAnswer' }): void {
+    if (message.isWriting === true) {
+      const writing = this.#followers.ofVoter({ id: message.from, directoryId: message.fromDirectoryId })
+      if (writing !== undefined) writing.lastWritingTick = this.#ticks
+      return
+    }
     const progress = this.#progressOfSender(message)
     if (progress === undefined) return
     progress.isPaused = false

@@ -129,7 +129,12 @@ export type Message =
       /** The receiver's log has diverged from the majority's, and it must stop. See `divergence.ts`. */
       readonly isDiverged?: boolean
     })
-  | (Envelope & { readonly type: 'heartbeatAnswer'; readonly readRound: number })
+  | (Envelope & {
+      readonly type: 'heartbeatAnswer'
+      readonly readRound: number
+      /** The sender waits for its disk, and has not read the heartbeat yet. See `SlowWrite`. */
+      readonly isWriting?: boolean
+    })
   | SnapshotChunkMessage
   | SnapshotChunkAnswerMessage
   /** Leadership transfer: tells a caught-up voter to campaign at once, without a pre-vote. */

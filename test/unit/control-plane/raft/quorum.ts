@@ -15,7 +15,7 @@ import { createSimulation, type SimulatedHost, type Simulation } from '../../../
 import { RaftTransportHub } from '../../../support/fakes/memory-raft-transport.ts'
 import { openSimulatedStore } from '../../../support/fakes/simulated-kv.ts'
 
-export const logger = { info: () => undefined, error: () => undefined }
+export const logger = { info: () => undefined, warn: () => undefined, error: () => undefined }
 
 /** One node's process: what it told its listeners. */
 export interface StartOptions {
@@ -51,6 +51,8 @@ export class Quorum {
   readonly hub = new RaftTransportHub()
   readonly membership: Membership
   readonly running = new Map<number, Running>()
+  /** The fields of each warning, with the id of the node that logged it. */
+  readonly warnings: object[] = []
 
   constructor(count: number, seed = 1) {
     this.simulation = createSimulation({ seed })
@@ -90,7 +92,7 @@ export class Quorum {
       storage,
       transport,
       platform,
-      logger,
+      logger: { ...logger, warn: (fields) => void this.warnings.push({ id, ...fields }) },
       keptEntries,
       contacts,
       config,

@@ -96,7 +96,7 @@ describe('during a write', () => {
     await receive(2, 'append', { entries: [entry(1, 1)] })
     await tick(5)
     await receive(2, 'heartbeat')
-    expect(sent).toEqual([])
+    expect(sent).toMatchObject([{ type: 'heartbeatAnswer', isWriting: true }])
     await resume()
     expect(reports).toEqual(['250 ms, undefined', '250 ms, 2', 'leader 2', '0 ms, undefined'])
   })

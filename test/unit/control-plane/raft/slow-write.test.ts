@@ -5,17 +5,17 @@ import { entry, membership } from './storage/store-fixture.ts'
 
 /** Node 1, in term 2, has waited `waitedTicks` for the write of entry 5 when the messages come. */
 function stalled(role: string, waitedTicks: number, ...messages: object[]) {
-  const core = { id: 1, term: 2, role, membership, farewell: (to: number) => ({ to }) }
+  const core = { id: 1, term: 2, role, membership, recentVoteTicks: 0, farewell: (to: number) => ({ to }) }
   const farewells: string[] = []
   const durationsMs: number[] = []
   let ticks = 0
   const write: SlowWrite = new SlowWrite({
-    ...{ core: core as never, tickMs: 10, electionTicks: 8 },
+    ...{ core: core as never, tickMs: 10, electionTicks: 8, onSlow() {} },
     send: ({ to }) => void farewells.push(`${to} at tick ${ticks}`),
     onChange: () => void durationsMs.push(write.stall.durationMs),
   })
   const usual = { type: 'appendAnswer', from: 2, fromDirectoryId: zeroUuid, to: 1, term: 2, index: 5, rejection: null }
-  write.begin({ entriesToPersist: [entry(5, 2)] } as never)
+  write.begin({ entriesToPersist: [entry(5, 2)], messages: [] } as never)
   for (ticks = 1; ticks <= 14; ticks++) {
     write.onTick()
     if (ticks === waitedTicks) for (const message of messages) write.onMessage({ ...usual, ...message } as never)

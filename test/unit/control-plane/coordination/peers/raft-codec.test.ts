@@ -40,7 +40,7 @@ const bodies = {
   },
   appendAnswer: { index, rejection: fc.option(fc.record({ hintIndex: index, hintTerm: index })) },
   heartbeat: { commitIndex: index, commitTerm: index, readRound: index },
-  heartbeatAnswer: { readRound: index },
+  heartbeatAnswer: { readRound: index, isWriting: fc.constant(true) },
   snapshotChunk: { header, offset: fc.nat(900), data: bytes, crc },
   snapshotChunkAnswer: { index, nextOffset: index },
   timeoutNow: { lastIndex: index, lastTerm: index },
