@@ -1,4 +1,4 @@
-import { assert, type LeaderEpoch, type Offset, type ProducerId, type Uuid } from '../../foundation/base/index.ts'
+import type { LeaderEpoch, Offset, ProducerId, Uuid } from '../../foundation/base/index.ts'
 import { offsetsTopic, type TopicConfig } from '../../foundation/config/index.ts'
 import { trustedNow } from '../../foundation/platform/index.ts'
 import { BatchView, CorruptBatchError } from '../../foundation/protocol/index.ts'
@@ -9,13 +9,14 @@ import { LeaderAppends } from './appends/leader-appends.ts'
 import { LogWriter } from './appends/log-writer.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
+import { logInCleaning } from './cleaning/log-in-cleaning.ts'
 import { checkExpiring, hasExpiredBelow, removeUnlessHeld } from './cleaning/retention.ts'
 import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
+import type { CutTransaction } from './directory/replica-marks.ts'
 import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import { RecentAppends } from './disk/page-cache.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
 import { DamagedSegmentError, type StorageError } from './errors.ts'
-import type { CutTransaction } from './integrity/cut-transactions.ts'
 import type { SegmentReader } from './integrity/verify-segment.ts'
 import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
@@ -539,44 +540,9 @@ export class LocalLog implements PartitionLog {
   }
 
   #inCleaning(signal: AbortSignal): LogInCleaning {
-    const { directory, config, logStartOffset, logEndOffset, cleanedOffset } = this
-    const closedSegments = this.#store.closed
-    return {
-      disk: this.disk,
-      directory,
-      config,
-      logStartOffset,
-      logEndOffset,
-      cleanedOffset,
-      signal,
-      stableOffset: Math.min(this.lastStableOffset, this.#flusher.syncedOffset),
-      abortedIndexes: () => this.#store.segments.map(({ aborted }) => aborted),
-      closedSegments,
-      openOffset: this.#store.segments[closedSegments.length]?.baseOffset ?? logEndOffset,
-      committedBatchesOf: (producerId) => this.#logState.producers.committedBatches(producerId, this.#highWatermark),
-      confirmRecoveryPoint: async (offset) => {
-        assert(this.recoveryPoint >= offset, 'what is compacted was flushed')
-        // Compaction acts on the outcome of transactions, so a crash must not take their markers.
-        if (this.#logState.lastMarkerOffset >= this.flushedOffset) await this.flush()
-        await this.#host.checkpoints.recoveryPoints.run()
-        signal.throwIfAborted()
-      },
-      deletionsKeptFrom: () => this.#listener?.leadership?.deletionWatch.keptFrom() ?? Number.POSITIVE_INFINITY,
-      replaceSegments: async (old, cleaned, deletionsEnd) => {
-        await this.exclusive(async () => {
-          if (signal.aborted) return
-          // The cleaned segment takes the file name of an old one.
-          await this.#journaled.fenced(async () => {
-            if (this.isRetentionPaused) this.#cleaning.abort()
-            if (signal.aborted) return
-            const onRemoving = () => this.#listener?.leadership?.deletionWatch.onRemoved(deletionsEnd)
-            const isReplaced = await this.#remover.compact(old, cleaned, this.#config.fileDeleteDelayMs, onRemoving)
-            if (!isReplaced) this.#cleaning.abort()
-          })
-        })
-        signal.throwIfAborted()
-      },
-    }
+    const parts = { store: this.#store, state: this.#logState, flusher: this.#flusher, journaled: this.#journaled }
+    const deletionWatch = () => this.#listener?.leadership?.deletionWatch
+    return logInCleaning(this, { ...parts, remover: this.#remover, turn: this.#cleaning, deletionWatch }, signal)
   }
 
   /** Everything below `offset` was compacted. Durable when it resolves. */

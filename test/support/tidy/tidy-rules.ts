@@ -213,14 +213,14 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
     'a removal or rename',
     /\b#?[fF]iles\s*\.\s*(?:remove|removeDirectory|rename|renameSync)\b/,
     // The others remove a temporary file or marker of their own, under a fixed name. `operations/backup/format/` names a backup's files.
-    /^src\/(?:storage\/log\/(?:own-files|journal\/.*)|foundation\/platform\/(?:replace-file|disk-room|directory-store)|control-plane\/coordination\/raft\/(?:metadata-directory|node-mark)|control-plane\/raft\/storage\/level-store)\.ts$/,
+    /^src\/(?:storage\/log\/(?:own-files|journal\/.*)|foundation\/platform\/(?:replace-file|disk-room|directory-store)|control-plane\/coordination\/raft\/(?:metadata-directory|node-mark)|control-plane\/raft\/storage\/(?:level-store|kept-logs))\.ts$/,
   ],
   // The embedding removes directories from `makeTemporaryDirectory`.
   ['a recursive removal', /\.\s*removeTree\b/, /^src\/(?:index\.ts|embedding\/|foundation\/platform\/memory\/)/],
   [
     'a truncation',
     /\.\s*truncate(?:Sync)?\s*\(/,
-    /^src\/(?:foundation\/platform\/|storage\/log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
+    /^src\/(?:foundation\/platform\/|storage\/log\/(?:segments\/|journal\/|integrity\/(?:torn-tail|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
   ],
   [
     'a destructive call of node:fs',
@@ -262,7 +262,7 @@ const guardedCalls: readonly (readonly [advice: string, pattern: RegExp, allowed
     "removes a segment's files; that belongs in log/removal/",
     /\.\s*(?:remove\(\)|renameToDeleted\s*\()/,
     // A start finishes interrupted removals, and cuts a torn tail.
-    /^src\/storage\/log\/(?:segments\/|partition-loader|integrity\/recovery)/,
+    /^src\/storage\/log\/(?:segments\/|partition-loader|integrity\/torn-tail)/,
   ],
   [
     "removes a partition's directory; that belongs in log/removal/",

@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import { Coalesced, type LeaderEpoch, type Offset, type ProducerId, type Uuid } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
 import type { Files, Timers } from '../../../foundation/platform/index.ts'
-import type { CutTransaction } from '../integrity/cut-transactions.ts'
 import type { DirectoryFiles } from '../log-share.ts'
 import { linesInTurns, readLines } from './checkpoint-files.ts'
 
@@ -44,6 +43,14 @@ export interface Assignment {
   /** In the metadata's history. The log only stores it. */
   readonly position: string
   readonly leaderEpoch: LeaderEpoch
+}
+
+/** A transaction that has no marker before a repair's cut. See `integrity/cut-transactions.ts`. */
+export interface CutTransaction {
+  readonly producerId: ProducerId
+  readonly firstOffset: Offset
+  /** 'unknown' is treated as 'abort'. 'open': it had not ended, so its coordinator still ends it. */
+  readonly result: 'commit' | 'abort' | 'unknown' | 'open'
 }
 
 const none: Marks = {}

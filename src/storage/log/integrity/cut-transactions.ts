@@ -12,6 +12,7 @@
 import { join } from 'node:path'
 import type { Offset, ProducerId } from '../../../foundation/base/index.ts'
 import { type BatchView, batchHeaderBytes, readMarker } from '../../../foundation/protocol/index.ts'
+import type { CutTransaction } from '../directory/replica-marks.ts'
 import { snapshotName } from '../producers/producer-replay.ts'
 import { readProducerSnapshot } from '../producers/producer-snapshot.ts'
 import { readAborted } from '../segments/aborted-file.ts'
@@ -23,13 +24,6 @@ import type { InspectedLog } from './evidence.ts'
 import { nextBatchAfter } from './last-batch.ts'
 import type { PlannedSegment, SegmentBytes } from './planned-segments.ts'
 import type { CheckedSegment } from './segment-check.ts'
-
-export interface CutTransaction {
-  readonly producerId: ProducerId
-  readonly firstOffset: Offset
-  /** 'unknown' is treated as 'abort'. 'open': it had not ended, so its coordinator still ends it. */
-  readonly result: 'commit' | 'abort' | 'unknown' | 'open'
-}
 
 /** Every marker has this size. */
 const markerBytes = batchHeaderBytes + 17

@@ -6,14 +6,14 @@ import type { Files } from '../../../foundation/platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../../foundation/protocol/index.ts'
 import { leaderEpochFile, readEpochs, readPartitionMetadata } from '../directory/checkpoint-files.ts'
 import { type KnownDirectory, knownOffsetsOf } from '../directory/known-offsets.ts'
-import type { Marks } from '../directory/replica-marks.ts'
+import type { CutTransaction, Marks } from '../directory/replica-marks.ts'
 import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
 import type { JournaledPartition } from '../journal/replay.ts'
 import { parsePartitionName } from '../own-files.ts'
 import { segmentFileName } from '../segments/partition-files.ts'
 import type { ReadBuffers } from '../segments/read-buffers.ts'
-import { type CutTransaction, resultsOf, TransactionScan } from './cut-transactions.ts'
+import { resultsOf, TransactionScan } from './cut-transactions.ts'
 import {
   evidenceAtEnd,
   evidenceOfOrphan,
