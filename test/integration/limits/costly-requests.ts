@@ -129,9 +129,30 @@ export function costlyRequests(): CostlyInput[] {
             send: (node: CostlyNode) => send(node, frameOf(node, served, version, path, filling)),
           })),
     )
+    for (const { path, field, version } of listsOf(api.request.fields, versions.min, versions.max)) {
+      for (const [name, kind] of kindsOf(api.request.fields, field, version)) {
+        inputs.push({
+          title: `${api.name} ${path.join('.')}: distinct ones with ${name} ${kind}`,
+          send: (node) =>
+            send(node, frameOf(node, served, version, path, fillings['distinct ones']!, { [name]: kind })),
+        })
+      }
+    }
     const leavesState = auditRules.has(api.key) || api === apis.Metadata
     return inputs.map((input, index) => ({ ...input, spoilsNode: leavesState && index === inputs.length - 1 }))
   })
+}
+
+/**
+ * A small number beside a name says what is named, and so which code answers: a topic's settings are cached, and a group's are not.
+ * So each such field of a request or of a list's element gets each of its values. They are from 0 to 2, except for these.
+ */
+const kindValues: Readonly<Record<string, readonly number[]>> = { resourceType: [3, 4, 5, 6, 7, 8, 16, 32] }
+
+function kindsOf(request: Fields, list: Field, version: number): [name: string, kind: number][] {
+  return Object.entries({ ...request, ...list.fields })
+    .filter(([, { kind, versions }]) => kind === 'int8' && inRange(versions, version))
+    .flatMap(([name]) => (kindValues[name] ?? [0, 1, 2]).map((kind): [string, number] => [name, kind]))
 }
 
 /** Requests whose cost does not come from the length of a list, or that come many at once. */
@@ -166,6 +187,19 @@ export function otherCostlyRequests(): CostlyInput[] {
     together('Fetch', ['topics', 'partitions'], 6),
     together('ListOffsets', ['topics', 'partitions'], 6),
     together('DescribeGroups', ['groups'], 6),
+    {
+      title: 'DescribeConfigs: 2,000 groups, which count as a small request, on 100 connections at once',
+      async send(node) {
+        const resources = range(2000).map((id) => ({
+          resourceType: 32,
+          resourceName: `${id}`,
+          configurationKeys: null,
+        }))
+        const header = { correlationId: 1, clientId: 'costly' }
+        const frame = encodeRequest(apis.DescribeConfigs.request, 4, header, { resources, includeSynonyms: true })
+        await Promise.all(range(100).map(() => send(node, frame)))
+      },
+    },
     {
       title: 'ListGroups: very long filters that begin alike only in lower case',
       async send(node) {

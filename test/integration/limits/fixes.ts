@@ -37,6 +37,11 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     inputs: ['OffsetFetch groups.topics.partitionIndexes: one that exists, repeated'],
     failure: outOfHeap,
   },
+  'heap-of-responses': {
+    edits: [{ file: 'src/broker/api/limits/in-turns.ts', text: 'heap.add(answerBytesOf(answers))', without: '' }],
+    inputs: ['DescribeConfigs resources: distinct ones with resourceType 32'],
+    failure: outOfHeap,
+  },
   'size-of-patterns': {
     edits: [
       {

@@ -39,8 +39,10 @@ export const describeConfigs = defineApi({
   versions: { min: 1, max: 4 },
   access: { list: { kind: 'topic', requestFields: ['resources'], responseField: 'results' }, each: 'describeConfigs' },
   async handle(request, context) {
+    // The results come last, because nothing bounds their heap while they wait.
+    const holds = request.asksHolds ? { holds: await holdsOf(request, context) } : {}
     const results = await inTurns(askedResources(request), context, (each) => describe(each, request, context))
-    return { body: request.asksHolds ? { results, holds: await holdsOf(request, context) } : { results } }
+    return { body: { results, ...holds } }
   },
   errorResponse: (request, errorCode) => ({
     results: request.resources.map((resource) => refused(resource, errorCode, errorMessageOf(errorCode))),

@@ -4,7 +4,6 @@ import {
   apis,
   ErrorCode,
   type MessageInput,
-  MessageTooLargeError,
   type OffsetFetchRequest,
   type OffsetFetchResponse,
 } from '../../../foundation/protocol/index.ts'
@@ -13,6 +12,7 @@ import { partitionHolding } from '../../coordinators/runtime/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
 import { distinct } from '../limits/distinct.ts'
+import { ResponseHeap } from '../limits/response-heap.ts'
 
 /**
  * OffsetFetch, 1 to 10.
@@ -82,9 +82,6 @@ const groupsPerTurn = 100
 /** A turn also ends when its groups have this much stored state. Their offsets take up to six times as much in a response. */
 const storedBytesPerTurn = 2 * 1024 * 1024
 
-/** The heap of the offsets that all running requests of a broker hold. */
-const heldBytes = new WeakMap<RequestContext['services'], number>()
-
 /**
  * A stored offset takes 32 bytes, and long metadata lies outside the heap. So the offsets of all groups may not fit into it, and
  * a small request can ask for them. If other requests hold the heap, the client gets an error that it retries.
@@ -93,10 +90,9 @@ async function fetchWithinHeap(
   asked: Parameters<RequestContext['services']['groups']['offsetFetch']>[0],
   { services, connection }: RequestContext,
 ): Promise<FetchedGroup[]> {
-  const maxBytes = Math.floor(services.platform.memory.threadBytes / 2)
+  const heap = new ResponseHeap(services)
   const nextTurn = () => connection.loop.nextReadTurn()
   const fetched: FetchedGroup[] = []
-  let ownBytes = 0
   try {
     while (fetched.length < asked.length) {
       if (fetched.length > 0) await nextTurn()
@@ -108,18 +104,15 @@ async function fetchWithinHeap(
         storedBytes += services.groups.sizeBytesOf(group.groupId) ?? 0
       }
       const groups = await services.groups.offsetFetch(some, nextTurn)
-      const addedBytes = heapBytesOf(groups)
       fetched.push(...groups)
-      ownBytes += addedBytes
-      heldBytes.set(services, (heldBytes.get(services) ?? 0) + addedBytes)
-      if (ownBytes > maxBytes) throw new MessageTooLargeError(maxBytes, 'half of the heap')
+      heap.add(heapBytesOf(groups))
       // A request that ends in its first turn holds nothing for long, so a consumer's own request is never turned away.
-      if (heldBytes.get(services)! > maxBytes && fetched.length < asked.length)
+      if (heap.isCrowded && fetched.length < asked.length)
         return asked.map(({ groupId }) => ({ ok: false, groupId, reason: 'coordinator-load-in-progress' }))
     }
     return fetched
   } finally {
-    heldBytes.set(services, (heldBytes.get(services) ?? 0) - ownBytes)
+    heap.release()
   }
 }
 

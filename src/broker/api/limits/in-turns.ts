@@ -1,20 +1,33 @@
 import type { ConnectionFacts } from '../../../foundation/network/index.ts'
+import type { DataServices } from '../services.ts'
+import { answerBytesOf, ResponseHeap } from './response-heap.ts'
 
 /** Elements that are begun in one turn. */
 export const perTurn = 500
 
-type Context = { readonly connection: Pick<ConnectionFacts, 'loop'> }
+interface Context {
+  readonly connection: Pick<ConnectionFacts, 'loop'>
+  readonly services: Pick<DataServices, 'platform'>
+}
 
 /**
  * Answers all of `asked` in order, a slice in each of the client's turns. Otherwise a request with 100,000 elements would
- * block other clients and allocate as many promises. Throws `ConnectionClosedError` if the client has gone.
+ * block other clients and allocate as many promises. Throws `ConnectionClosedError` if the client has gone, and
+ * `MessageTooLargeError` if the answers outgrow their `ResponseHeap`.
  */
 export function inTurns<T, R>(
   asked: readonly T[],
-  { connection }: Context,
+  { connection, services }: Context,
   answer: (each: T) => R | Promise<R>,
 ): Promise<R[]> {
-  return inSlices(asked, () => connection.loop.nextReadTurn(), answer)
+  if (asked.length <= perTurn) return inSlices(asked, () => connection.loop.nextReadTurn(), answer)
+  const heap = new ResponseHeap(services)
+  const nextTurn = (answers: readonly R[]) => {
+    heap.add(answerBytesOf(answers))
+    heap.expectRoom()
+    return connection.loop.nextReadTurn()
+  }
+  return inSlices(asked, nextTurn, answer).finally(() => heap.release())
 }
 
 /** Like `inTurns`, for a request that changes something. It goes on when the client has gone. */
@@ -47,15 +60,16 @@ export async function groupsInTurns<G, T, R>(
   })
 }
 
+/** `nextTurn` gets the answers of the last slice. */
 async function inSlices<T, R>(
   asked: readonly T[],
-  nextTurn: () => Promise<void>,
+  nextTurn: (answers: readonly R[]) => Promise<void>,
   answer: (each: T) => R | Promise<R>,
 ): Promise<R[]> {
   if (asked.length <= perTurn) return await Promise.all(asked.map(answer))
   const answers: R[] = []
   for (let first = 0; first < asked.length; first += perTurn) {
-    if (first > 0) await nextTurn()
+    if (first > 0) await nextTurn(answers.slice(-perTurn))
     answers.push(...(await Promise.all(asked.slice(first, first + perTurn).map(answer))))
   }
   return answers

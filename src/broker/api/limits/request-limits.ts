@@ -6,7 +6,7 @@
  *
  * - One request has at most `maxElements` elements (see `Reader`), and strings of at most `maxTextBytesOf`.
  * - Large requests share a part of the heap, and wait for their turn as bytes. `LargeRequests` keeps that account.
- * - A response has at most `maxResponseBytesOf`.
+ * - A response has at most `maxResponseBytesOf`. `ResponseHeap` bounds its objects until it is encoded.
  *
  * A lower limit of elements would be simpler, but would refuse honest requests that a large heap serves well.
  */
