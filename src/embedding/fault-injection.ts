@@ -88,6 +88,8 @@ export class FaultInjector implements Faults, Interceptor {
   /** Logins are handled before faults apply. */
   readonly #apiNames = new Set(servedApis.map(({ api }) => api.name).filter((name) => !name.startsWith('Sasl')))
   readonly #rules = new Set<Rule>()
+  /** The rules that are delaying a request. One that has had all its hits is no longer in `#rules`. */
+  readonly #holding = new Set<Rule>()
   /** The last pending delay of each connection. Later requests wait for it, to keep their order. */
   readonly #lastDelay = new Map<ConnectionFacts, Promise<unknown>>()
 
@@ -110,7 +112,7 @@ export class FaultInjector implements Faults, Interceptor {
   }
 
   clear(): void {
-    for (const rule of [...this.#rules]) rule.remove()
+    for (const rule of [...this.#rules, ...this.#holding]) rule.remove()
   }
 
   /** Handles a request with the matching faults applied. Begins requests of one connection in their order. */
@@ -214,11 +216,13 @@ export class FaultInjector implements Faults, Interceptor {
       const end = () => {
         timer.cancel()
         releases.delete(end)
+        if (releases.size === 0) this.#holding.delete(rule)
         signal.removeEventListener('abort', end)
         resolve()
       }
       const timer = services.platform.timers.set(effect.kind === 'delay' ? effect.delayMs : 0, end)
       releases.add(end)
+      this.#holding.add(rule)
       signal.addEventListener('abort', end)
       if (signal.aborted) end()
     })

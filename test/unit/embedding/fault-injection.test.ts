@@ -406,6 +406,15 @@ describe('a delay', () => {
     const late = send('Heartbeat', 4, undefined, { connection: { signal: controller.signal } })
     await late
   })
+
+  test('ends with clear(), also after its last hit', async () => {
+    const { faults, send } = broker()
+    faults.delay({ api: 'Heartbeat', times: 1 }, 1_000_000)
+    const held = send('Heartbeat', 4)
+    faults.clear()
+    await held
+    expect(faults).toHaveProperty('isActive', false)
+  })
 })
 
 test('what can not be made is refused', () => {
