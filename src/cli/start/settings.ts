@@ -89,9 +89,11 @@ function lastByName<T extends { readonly name: string }>(declared: readonly T[])
 /** Defaults for a node that `servesOnlyThisMachine`. Its consumers are restarted at every save, and no network resets their connections. */
 export const laptopDefaults = { 'group.disconnected.member.grace.ms': 2000 }
 
-/** True for a single node that listens only on loopback. */
+/** True for a single node that listens only on loopback, and sends its clients there. Any other address may be a proxy's. */
 export function servesOnlyThisMachine({ isAlone, listeners }: ParsedConfig): boolean {
-  return isAlone && listeners.every(({ host }) => isLoopback(host))
+  const isDirect = ({ host, port, advertisedHost, advertisedPort }: ParsedConfig['listeners'][number]) =>
+    isLoopback(host) && isLoopback(advertisedHost ?? host) && (advertisedPort ?? port) === port
+  return isAlone && listeners.every(isDirect)
 }
 
 export function logSettings(config: ParsedConfig, logger: Logger, format: 'human' | 'json'): void {

@@ -131,7 +131,7 @@ const nothingCommitted = { offset: -1, leaderEpoch: -1, metadata: '' } as const
  * When an offset is forgotten (none of these: it is kept):
  *
  *     its own expiry time is set                     at that time
- *     group Empty, was a group of members            retention after it became Empty
+ *     group Empty, was a group of members            retention after it became Empty, or after a later commit
  *     group of nobody, only commits                  retention after the commit
  *     group of consumers, Stable, reads other topics retention after the commit
  */
@@ -367,7 +367,7 @@ export class OffsetRules {
       const isUnused = isEmpty || (subscribed !== undefined && !subscribed.has(topic))
       if (!isUnused) return false
       if (expireTimestampMs >= 0) return expiryMs >= expireTimestampMs
-      return expiryMs - (emptySinceMs ?? commitTimestampMs) >= offsetsRetentionMs
+      return expiryMs - Math.max(emptySinceMs ?? commitTimestampMs, commitTimestampMs) >= offsetsRetentionMs
     }
   }
 }

@@ -18,7 +18,7 @@ export const groupProtocolKeys = {
   groupDisconnectedMemberGraceMs: int('group.disconnected.member.grace.ms', {
     default: -1,
     min: -1,
-    doc: 'A group member whose client has closed its connection is removed after this long without a heartbeat, if a new member has connected and joined since; -1 waits for the session timeout. 2000 for a single node of rookery start that listens only on loopback. Only Rookery has this key',
+    doc: 'A group member whose client has closed its connection is removed after this long without a heartbeat, if a new member has connected and joined since; -1 waits for the session timeout. 2000 for a single node of rookery start that listens only on loopback and advertises no other address. Only Rookery has this key',
   }),
 
   groupConsumerAssignors: list('group.consumer.assignors', {

@@ -477,6 +477,15 @@ export class ClassicGroup implements Group {
     return topics
   }
 
+  /** False if that is unknown. Whole subscriptions cannot be compared, because a restart changes their user data. */
+  differInTopics(left: Member, right: Member): boolean {
+    if (this.#protocolType !== 'consumer') return false
+    const [ofLeft, ofRight] = [left, right].map((member) => topicsOf(member.metadataFor(this.#protocolName)))
+    if (ofLeft === undefined || ofRight === undefined) return false
+    const [leftSet, rightSet] = [new Set(possibleTopicsOf(ofLeft)), new Set(possibleTopicsOf(ofRight))]
+    return leftSet.size !== rightSet.size || [...leftSet].some((topic) => !rightSet.has(topic))
+  }
+
   #become(state: LiveState, nowMs: number): void {
     assert(previousStates[state].includes(this.#state), `a group that is ${this.#state} cannot become ${state}`)
     this.#state = state

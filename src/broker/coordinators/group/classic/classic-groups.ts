@@ -176,8 +176,8 @@ export class ClassicGroups {
   }
 
   /**
-   * A static member came back without its id. Its old run is fenced, and the new one gets its place. When the group is Stable
-   * and would choose the same protocol again, nothing else changes: no rebalance for a restart.
+   * A static member came back without its id. Its old run is fenced, and the new one gets its place. When the group is Stable,
+   * would choose the same protocol again, and the member reads the same topics, nothing else changes: no rebalance for a restart.
    */
   #replaceStatic(
     group: ClassicGroup,
@@ -198,7 +198,8 @@ export class ClassicGroups {
     this.#forgetSession(group, old, effects)
     this.#touch(group, member, effects)
 
-    if (group.state === 'Stable' && !group.lacksLeaderAssignment && group.chooseProtocol() === group.protocolName) {
+    const isSettled = group.state === 'Stable' && !group.lacksLeaderAssignment
+    if (isSettled && group.chooseProtocol() === group.protocolName && !group.differInTopics(old, member)) {
       effects.records.push(group.recordWith(assignmentsOf(group), effects.now.wallMs))
       const response = joined(group, member, request.supportsSkippingAssignment)
       // A client without support for skipping would reassign if it learned that it is the leader.

@@ -209,12 +209,14 @@ export class ConsumerGroup implements Group {
     const member = this.members.get(memberId)
     if (member === undefined) return 'unknown-member-id'
     const { memberEpoch, state, assignedPartitions, partitionsPendingRevocation } = member.assignment
-    if (member.isClassic) return epoch === memberEpoch ? null : 'illegal-generation'
-    if (!isTransactional && !knowsMemberEpochs) return 'unsupported-version'
-    // A member that releases partitions in two steps keeps its epoch, while those of the first step have a new owner.
-    if (epoch === memberEpoch && state !== memberStates.revoking) return null
-    const stale = knowsMemberEpochs ? 'stale-member-epoch' : 'illegal-generation'
-    if (epoch > memberEpoch) return stale
+    const { isClassic } = member
+    if (!isClassic && !isTransactional && !knowsMemberEpochs) return 'unsupported-version'
+    // A member that releases partitions in two steps keeps its epoch, while those of the first step have a new owner. Its late
+    // transaction would break exactly-once. A plain commit passes, as in Kafka: applications commit every offset that they have
+    // seen, and a refusal would make Java's `poll()` throw.
+    if (epoch === memberEpoch && (state !== memberStates.revoking || !isTransactional)) return null
+    const stale = knowsMemberEpochs && !isClassic ? 'stale-member-epoch' : 'illegal-generation'
+    if (epoch > memberEpoch || (isClassic && epoch < memberEpoch)) return stale
     const epochs = PartitionMap.ofEpochs([...assignedPartitions, ...partitionsPendingRevocation], memberEpoch)
     // A member may go on in a topic that was created again, and must commit there before it releases the old one.
     const isFree = (topicId: Uuid, partition: number) =>

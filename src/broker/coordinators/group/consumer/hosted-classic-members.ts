@@ -160,11 +160,9 @@ export class HostedClassicMembers {
     const group = this.#groupOf(request)
     const member = findInGeneration(group, request)
     if (typeof member === 'string') return effects.answer(ticket, { ok: false, reason: member })
-    let mustJoin: boolean
+    let mustJoin = true
     if (this.#mayDowngrade(group)) {
-      // A rolling restart of static members ends in a stable group, which then needs no rebalance.
-      mustJoin = !group.isStable || group.checkedTopics !== this.#context.topics()
-      downgrade(group, mustJoin, this.#context.topics(), effects)
+      downgrade(group, this.#context.topics(), effects)
     } else {
       const change = this.#change(group, effects)
       change.advance()

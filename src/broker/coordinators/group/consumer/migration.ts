@@ -143,10 +143,10 @@ export function commonProtocols(group: ConsumerGroup, exceptMemberId?: string): 
 
 /**
  * Writes the records that turn a group with only classic members into a classic group. They change nothing before they are
- * replayed. With `needsRebalance` the record names no leader. The classic group then rebalances, also after a move of the
- * coordinator.
+ * replayed. The record names no leader, so the classic group rebalances, also after a move of the coordinator. Even a stable
+ * group needs that: only a leader watches for new partitions, and a member learns that it leads only in a rebalance.
  */
-export function downgrade(group: ConsumerGroup, needsRebalance: boolean, topics: GroupTopics, effects: Effects): void {
+export function downgrade(group: ConsumerGroup, topics: GroupTopics, effects: Effects): void {
   const { groupId } = group
   const protocol = commonProtocols(group)![0]!
   let generation = 1
@@ -167,12 +167,11 @@ export function downgrade(group: ConsumerGroup, needsRebalance: boolean, topics:
       assignment: assignmentBytes(assignment.assignedPartitions, subscription, topics),
     }
   })
-  const leader = needsRebalance ? null : members[0]!.memberId
   const value = {
     protocolType: 'consumer',
     generation,
     protocol,
-    leader,
+    leader: null,
     currentStateTimestamp: effects.now.wallMs,
     members,
   }

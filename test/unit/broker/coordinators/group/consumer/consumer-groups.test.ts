@@ -3,6 +3,7 @@ import type {
   ConsumerGroupConfig,
   ConsumerHeartbeatRequest,
 } from '../../../../../../src/broker/coordinators/group/consumer/types.ts'
+import type { Group } from '../../../../../../src/broker/coordinators/group/group.ts'
 import { GroupCoordinator, type JoinGroupRequest } from '../../../../../../src/broker/coordinators/group/index.ts'
 import { type Permissions, unrestricted } from '../../../../../../src/control-plane/security/index.ts'
 import type { Random } from '../../../../../../src/foundation/platform/index.ts'
@@ -86,7 +87,26 @@ async function stage(config: Partial<ConsumerGroupConfig> = {}, store = new Memo
       ]),
     )
   const reasons = () => lines.filter(({ message }) => message === 'group epoch began').map(({ reason }) => reason)
-  return { time, cluster, store, coordinator, lines, reload, beat, joining, join, group, held, reasons }
+  /** The reason why a member's commit for one partition is refused, or null. */
+  const commit = async (
+    member: { memberId: string; generationId: number },
+    partition: number,
+    isTransactional: boolean,
+  ) => {
+    const topics = [
+      { topic: 't', topicId: idOf('t'), partitions: [{ partition, offset: 7, leaderEpoch: -1, metadata: '' }] },
+    ]
+    const request = {
+      ...member,
+      groupId: 'g',
+      groupInstanceId: null,
+      retentionTimeMs: -1,
+      reportsUnknownGroup: true,
+      topics,
+    }
+    return ([...coordinator.groups()][0] as Group).refusalOfCommit(request, isTransactional)
+  }
+  return { commit, time, cluster, store, coordinator, lines, reload, beat, joining, join, group, held, reasons }
 }
 
 describe('a consumer group', () => {
@@ -195,6 +215,45 @@ describe('a consumer group', () => {
     await join('a2', { instanceId: 'one' })
     expect(await held()).toEqual({ a2: 't0123' })
     expect(reasons()).toEqual(['member-joined'])
+  })
+
+  test('accepts a plain commit of a revoking member for a partition that has moved, but no transaction', async () => {
+    const { join, beat, held, commit } = await stage()
+    const member = { memberId: 'a', generationId: good(await join('a')).memberEpoch }
+    await beat('a', owning(0, 1, 2, 3))
+    await join('b')
+    await beat('a')
+    await Promise.all([join('c'), join('d')])
+    await beat('a', owning(0, 1))
+    await beat('b')
+    const taken = Number((await held()).b!.at(-1))
+    expect([await commit(member, taken, false), await commit(member, taken, true)]).toEqual([
+      null,
+      'stale-member-epoch',
+    ])
+  })
+
+  test('keeps a commit for the whole retention time, however long it has been empty before', async () => {
+    const { join, beat, coordinator, time } = await stage()
+    const { offsetsRetentionMs, offsetsRetentionCheckIntervalMs } = defaultConfig
+    const commit = (partition: number, memberId: string, generationId: number) => {
+      const topics = [
+        { topic: 't', topicId: idOf('t'), partitions: [{ partition, offset: 7, leaderEpoch: -1, metadata: '' }] },
+      ]
+      const member = { groupId: 'g', memberId, groupInstanceId: null, generationId }
+      return coordinator.offsetCommit({ ...member, retentionTimeMs: -1, reportsUnknownGroup: true, topics })
+    }
+    const keptAfter = async (ms: number) => {
+      time.nowMs += ms
+      await time.advance(offsetsRetentionCheckIntervalMs)
+      const [group] = await coordinator.offsetFetch([{ groupId: 'g', topics: null }])
+      return good(group!).topics.flatMap(({ partitions }) => partitions.map(({ partition }) => partition))
+    }
+    good(await commit(0, 'a', good(await join('a')).memberEpoch))
+    await beat('a', { memberEpoch: -1 })
+    expect(await keptAfter(0.9 * offsetsRetentionMs)).toEqual([0])
+    good(await commit(1, '', -1))
+    expect([await keptAfter(0.9 * offsetsRetentionMs), await keptAfter(0.1 * offsetsRetentionMs)]).toEqual([[1], []])
   })
 
   test('keeps its offsets for the retention time after its last member has left', async () => {
@@ -449,19 +508,47 @@ describe('migration', () => {
     expect(await beat('z', { memberEpoch: 2 })).toMatchObject({ reason: 'unknown-member-id' })
   })
 
-  test('of a static member keeps its partitions in both directions, and goes back without a rebalance', async () => {
+  test('of a static member keeps its partitions in both directions, and learns in a rebalance that it leads', async () => {
     const { classic, join, beat, held, type } = await withClassic({}, 'one')
     await join('z', { instanceId: 'one' })
     expect(await held()).toEqual({ z: 't0123' })
     await beat('z', { instanceId: 'one', memberEpoch: -2 })
     await classic.join([], { memberId: '' })
     expect(await classic.sync()).toEqual([0, 1, 2, 3])
-    expect([await classic.heartbeat(), await type(), await classic.heartbeat()]).toEqual([
-      { ok: true },
-      'classic',
-      { ok: true },
-    ])
+    expect([await classic.heartbeat(), await type()]).toEqual([mustJoin, 'classic'])
+    const { leader, memberId } = good(await classic.join([0, 1, 2, 3]))
+    expect(leader).toBe(memberId)
   })
+
+  test('refuses the late transaction of a classic member that releases partitions in two steps', async () => {
+    const { classic, join, beat, held, commit } = await withClassic()
+    await join('y')
+    await classic.join([0, 1, 2, 3])
+    expect(await classic.sync()).toEqual([0, 1])
+    await Promise.all([join('z'), join('w')])
+    const member = good(await classic.join([0, 1]))
+    await beat('y')
+    const taken = Number((await held()).y!.at(-1))
+    expect([
+      await commit(member, taken, true),
+      await commit(member, 0, true),
+      await commit(member, taken, false),
+    ]).toEqual(['illegal-generation', null, null])
+  })
+
+  test.for([
+    [['t'], 0],
+    [['t', 'u'], 1],
+    [['u'], 1],
+  ] as const)(
+    'a static classic member that restarts with the topics %j causes %i rebalances',
+    async ([topics, count]) => {
+      const { classic } = await withClassic({}, 'one')
+      const metadata = encodeVersioned(ConsumerProtocolSubscription, 1, { topics, userData: Buffer.from('new') })
+      const joined = await classic.join([], { memberId: '', protocols: [{ name: 'cooperative-sticky', metadata }] })
+      expect(good(joined).generationId).toBe(1 + count)
+    },
+  )
 
   test.each([
     ['disabled', 'classic', 'classic'],
