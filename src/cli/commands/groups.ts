@@ -6,6 +6,7 @@ import {
   type GroupLag,
   type GroupOffset,
   groupByTopic,
+  lagProblemsOf,
   listGroupLags,
   listGroups,
   RequestRefusedError,
@@ -21,6 +22,7 @@ export type GroupsOptions = ClusterCommandOptions
 export async function list(options: GroupsOptions): Promise<void> {
   await withCluster(options, async (cluster) => {
     const groups = await listGroupLags(cluster)
+    for (const problem of lagProblemsOf(groups)) note(`Warning: ${printable(problem)}`)
     await show(options, groups, () => {
       if (groups.length === 0) return 'No groups\n'
       const hasTypes = groups.some(({ type }) => type !== 'classic')

@@ -2,6 +2,7 @@ import {
   type Cluster,
   discardJobs,
   type FailedJob,
+  lagProblemsOf,
   listGroupLags,
   listGroups,
   previewOf,
@@ -88,7 +89,9 @@ export function retry(groupId: string, names: readonly string[], options: RetryO
   return withSurvey(options, async (survey, cluster) => {
     const jobs = await survey.failedJobs(groupId, names)
     const topics = new Set(jobs.map(({ topic }) => topic))
-    const otherGroups = (await listGroupLags(cluster))
+    const groups = await listGroupLags(cluster)
+    for (const problem of lagProblemsOf(groups)) note(`Warning: ${problem}`)
+    const otherGroups = groups
       .filter((group) => group.groupId !== groupId && group.topics.some((topic) => topics.has(topic)))
       .map((group) => group.groupId)
     const { check, warning, unchecked } = await retryRiskOf(cluster, jobs)

@@ -8,7 +8,6 @@ import {
   findFullNodes,
   listReassignments,
   matchingTopics,
-  moveThrottled,
   moveToFolders,
   notInFolders,
   type OngoingReassignment,
@@ -118,8 +117,17 @@ export async function start(path: string, options: StartOptions): Promise<void> 
     if (!(await confirmedDespite(() => planWarnings(cluster, { placements, folders }), options))) return
     const move = moverOf(cluster, { placements, folders }, options)
     if (options.throttle === undefined) return await move(0, placements.length)
-    const before = await Promise.all(placements.map((each) => placementNow(cluster, each)))
-    await moveThrottled(cluster, { before, after: placements, bytesPerSecond: options.throttle }, move)
+    const changes = await Promise.all(placements.map((each) => changeOf(cluster, each)))
+    for (let start = 0; start < changes.length; ) {
+      const throttle = await BatchThrottle.read(cluster)
+      try {
+        const end = start + (await throttle.add(changes.slice(start), options.throttle))
+        await move(start, end)
+        start = end
+      } finally {
+        await throttle.remove()
+      }
+    }
   })
 }
 
@@ -152,9 +160,9 @@ function fitsFolder({ sizes }: ClusterLayout, replicas: readonly ReplicaFolder[]
   return bytes <= (folder?.freeBytes ?? Number.POSITIVE_INFINITY)
 }
 
-async function placementNow(cluster: Cluster, { topic, partition }: Placement): Promise<Placement> {
+async function changeOf(cluster: Cluster, { topic, partition, replicas: to }: Placement) {
   const { partitions } = await cluster.topic(topic)
-  return { topic, partition, replicas: partitions.find((each) => each.partition === partition)?.replicas ?? [] }
+  return { topic, partition, from: partitions.find((each) => each.partition === partition)?.replicas ?? [], to }
 }
 
 /** Returns a function that starts one part of the plan. JSON is one document, so it comes with the last part. */

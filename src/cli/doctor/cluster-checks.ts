@@ -29,7 +29,7 @@ import {
 } from '../../client/engine/index.ts'
 import { counted, messageOf, partitionName, someOf } from '../../foundation/base/index.ts'
 import { offsetsTopic, transactionsTopic } from '../../foundation/config/index.ts'
-import { apis } from '../../foundation/protocol/index.ts'
+import { apis, ErrorCode, errorName } from '../../foundation/protocol/index.ts'
 import { durationText, sizeText } from '../terminal/output.ts'
 import { adviceText, causesText, partitionCauses } from './causes.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
@@ -229,7 +229,14 @@ export async function checkDisks(cluster: Cluster): Promise<readonly DoctorFindi
     try {
       const connection = await cluster.broker(id)
       if (!connection.serves(apis.DescribeLogDirs)) continue
-      const { results } = await connection.call(apis.DescribeLogDirs, { topics: [], countsStrayLogs: true })
+      const { errorCode: refusal, results } = await connection.call(apis.DescribeLogDirs, {
+        topics: [],
+        countsStrayLogs: true,
+      })
+      if (refusal !== ErrorCode.NONE) {
+        const message = `Broker ${id} did not describe its log directories: ${errorName(refusal)}`
+        findings.push(warn('disk', message, 'Run doctor as a user with Describe on the cluster'))
+      }
       for (const { logDir, errorCode, isFull, damaged, strayLogCount, totalBytes, usableBytes } of results) {
         const name = `${logDir} of broker ${id}`
         for (const each of damaged) findings.push(damageFinding(id, each))

@@ -44,6 +44,10 @@ async function findStuck(cluster: Cluster, groupId: string): Promise<DoctorFindi
   const coordinator = await cluster.coordinatorOf(groupId)
   const [group] = (await coordinator.call(apis.DescribeShareGroupOffsets, { groups: [{ groupId, topics: null }] }))
     .groups
+  if (group !== undefined && group.errorCode !== ErrorCode.NONE && group.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) {
+    const message = `Group ${nameText(groupId)} could not be checked: ${errorName(group.errorCode)}`
+    return [warn('queues', message, `Run \`${suggested`rookery queues describe ${groupId}`}\` to see why`)]
+  }
   const findings: DoctorFinding[] = []
   for (const { topicName: topic, partitions } of group?.topics ?? []) {
     // Read after the state, so that neither an epoch nor an end is older than it.

@@ -61,7 +61,7 @@ export {
 } from './admin/diagnosis.ts'
 export { type FailedJob, retriedHeader } from './admin/failed-jobs.ts'
 export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
-export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
+export { type GroupLag, groupLags, lagProblemsOf, listGroupLags, surveyGroups } from './admin/group-lags.ts'
 export type { CommittedOffset, GroupListing } from './admin/groups.ts'
 export {
   deleteGroup,
@@ -108,15 +108,6 @@ export {
 } from './admin/reassignments.ts'
 export { moveToFolders, notInFolders, type ReplicaFolder } from './admin/replica-folders.ts'
 export { copiedBytes, type ReplicaSizes, replicaSizes, sizesForListing, totalBytes } from './admin/replica-sizes.ts'
-export {
-  alterRates,
-  fitsSettings,
-  followerReplicasKey,
-  leaderReplicasKey,
-  moveThrottled,
-  rateKeys,
-  throttleOf,
-} from './admin/replication-throttle.ts'
 export { describeRescue, findRescueWarnings } from './admin/rescue.ts'
 export { findRetentionHolders } from './admin/retention-holders.ts'
 export { alterShareOffsets, fetchShareOffsets } from './admin/share-offsets.ts'

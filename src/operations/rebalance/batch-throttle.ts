@@ -1,26 +1,35 @@
-import type { Cluster } from '../../client/engine/index.ts'
 import {
-  alterRates,
   alterTopicSettings,
+  type Cluster,
   describeConfigs,
   describeTopicSettings,
   expectNoError,
-  fitsSettings,
-  followerReplicasKey,
   isPermissionFault,
-  leaderReplicasKey,
   listReassignments,
-  rateKeys,
+  RequestRefusedError,
   type TopicResult,
-  throttleOf,
   topicsPerRequest,
   UnknownBrokerError,
 } from '../../client/engine/index.ts'
 import { chunksOf, UsageError } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { Move } from './move-plan.ts'
+import {
+  alterList,
+  alterRates,
+  fitsSettings,
+  followerReplicasKey,
+  isListFull,
+  leaderReplicasKey,
+  rateKeys,
+  type Throttle,
+  throttleOf,
+} from './throttle-settings.ts'
 
 const listKeys = [leaderReplicasKey, followerReplicasKey]
+const roomPollMs = 500
+const maxIdlePolls = 4
 
 type ReplicaChange = Pick<Move, 'topic' | 'partition' | 'from' | 'to'>
 
@@ -32,23 +41,31 @@ type Settings<Name> = Map<Name, Map<string, string>>
  * machine, takes over from one that was interrupted or killed.
  *
  * Lists of single replicas belong to reassignments, as they do for Kafka's tool. They are written before the rates and removed
- * after them. So a broker's rate is left from an earlier run if there are such lists, and else is the operator's, which is put
- * back at the end. A list of `*` and the rates of all brokers are never changed.
+ * after them. So a broker's rate that was found without such lists is the operator's, and is put back at the end. A rate that
+ * was found with them belongs to them: it is put back if some of them stay, and goes otherwise. A list of `*` and the rates of
+ * all brokers are never changed.
+ *
+ * A plan for the whole cluster takes over all lists with `apply`. One that may run beside others adds its own with `add`.
  */
 export class BatchThrottle {
   readonly #cluster: Cluster
-  /** The lists of single replicas, as last read or written. */
-  #lists: Settings<string> = new Map()
   /** `topic key` for each list that is `*`. */
   readonly #wildcards = new Set<string>()
-  readonly #operatorRates: Settings<number> = new Map()
-  readonly #limitedBrokers = new Set<number>()
+  /** The lists of single replicas, as first read or last replaced. */
+  #lists: Settings<string> = new Map()
+  /** The entries that `add` has put into the lists. Undefined if this throttle owns all entries. */
+  #added: Settings<string> | undefined
+  #hasFoundLists = false
+  #foundRates: Settings<number> = new Map()
+  /** The rate that this throttle has set, by broker. */
+  readonly #setRates = new Map<number, string>()
 
   /** Reads the present throttle. Settings that this user may not read count as unset. */
   static async read(cluster: Cluster): Promise<BatchThrottle> {
     const throttle = new BatchThrottle(cluster)
-    await throttle.#readLists()
-    await throttle.#readRates()
+    throttle.#lists = await throttle.#readLists()
+    throttle.#hasFoundLists = throttle.#lists.size > 0
+    throttle.#foundRates = await readRates(cluster, [...cluster.addresses.keys()])
     return throttle
   }
 
@@ -58,13 +75,85 @@ export class BatchThrottle {
 
   /** Throttles the copies of `moves`, and no other replicas. Throws `RequestRefusedError`. */
   async apply(moves: readonly ReplicaChange[], bytesPerSecond: number): Promise<void> {
-    const { topics, brokers } = throttleOfMoves(moves)
-    if (topics.size === 0) return await this.remove()
-    if (!fitsSettings({ topics, brokers })) {
+    const throttle = throttleOfMoves(moves)
+    if (throttle.topics.size === 0) return await this.remove()
+    if (!fitsSettings(throttle)) {
       throw new UsageError(
         `${moves.length} partitions are moving already, which is too many to throttle: wait for them, or add --no-throttle`,
       )
     }
+    await this.#replaceLists(this.#listsOf(throttle))
+    await this.#limit(throttle.brokers, bytesPerSecond)
+  }
+
+  /**
+   * Throttles the copies of the first `moves` too, and returns their number. A topic's lists hold only some thousand replicas,
+   * and other plans may use a part of them. While none fits, it waits for those plans. Call it once, and then `remove`,
+   * also after a failure. Throws `RequestRefusedError`.
+   */
+  async add(moves: readonly ReplicaChange[], bytesPerSecond: number): Promise<number> {
+    const cluster = this.#cluster
+    this.#added = new Map()
+    // Another plan frees its part of the lists a moment after its last move.
+    let idlePolls = 0
+    for (let count = moves.length; ; count = Math.ceil(count / 2)) {
+      const throttle = throttleOfMoves(moves.slice(0, count))
+      if (count > 1 && !fitsSettings(throttle)) continue
+      if (await this.#tryAppend(this.#listsOf(throttle), this.#added)) {
+        await this.#limit(throttle.brokers, bytesPerSecond)
+        return count
+      }
+      if (count > 1) continue
+      idlePolls = (await listReassignments(cluster)).length === 0 ? idlePolls + 1 : 0
+      if (idlePolls > maxIdlePolls) {
+        const message =
+          'Its list of replicas is full: remove old entries with `rookery reassign cancel --all --remove-throttle`'
+        throw new RequestRefusedError(`Throttle of topic ${moves[0]!.topic}`, ErrorCode.INVALID_CONFIG, message)
+      }
+      await pause(cluster.platform.timers, roomPollMs)
+    }
+  }
+
+  /** Throws `RequestRefusedError`. */
+  async remove(): Promise<void> {
+    const added = this.#added
+    if (added !== undefined) return await this.#restoreRates().finally(() => this.#subtract(added))
+    await this.#restoreRates()
+    await this.#replaceLists(new Map())
+  }
+
+  /** A running reassignment keeps its throttle. */
+  async removeIfIdle(): Promise<void> {
+    const running = await this.#cluster.retrying(() => listReassignments(this.#cluster))
+    if (running.length === 0) await this.remove()
+  }
+
+  async #limit(brokers: readonly number[], bytesPerSecond: number): Promise<void> {
+    for (const id of brokers) this.#setRates.set(id, String(bytesPerSecond))
+    await alterRates(this.#cluster, brokers, () => String(bytesPerSecond))
+  }
+
+  async #restoreRates(): Promise<void> {
+    const [cluster, found, added] = [this.#cluster, this.#foundRates, this.#added]
+    const foundRate = (id: number, key: string) => found.get(id)?.get(key) ?? null
+    const brokers = [...this.#setRates.keys()]
+    if (!this.#hasFoundLists) await alterRates(cluster, brokers, foundRate)
+    else if (added === undefined) {
+      await alterRates(cluster, [...new Set([...brokers, ...found.keys()])], () => null)
+      found.clear()
+    } else {
+      const [rates, doListsStay] = [await readRates(cluster, brokers), hasOtherEntries(await this.#readLists(), added)]
+      await alterRates(cluster, brokers, (id, key) => {
+        const rate = rates.get(id)?.get(key) ?? null
+        // The plan of the other lists has ended meanwhile, and has put back the rate that it had found.
+        if (rate !== this.#setRates.get(id) && rate !== foundRate(id, key)) return rate
+        return doListsStay ? foundRate(id, key) : null
+      })
+    }
+    this.#setRates.clear()
+  }
+
+  #listsOf({ topics }: Throttle): Settings<string> {
     const lists: Settings<string> = new Map()
     for (const [topic, { leaders, followers }] of topics) {
       const values = new Map([
@@ -74,58 +163,44 @@ export class BatchThrottle {
       for (const key of listKeys) if (this.#wildcards.has(`${topic} ${key}`)) values.delete(key)
       lists.set(topic, values)
     }
-    await this.#writeLists(lists)
-    for (const id of brokers) this.#limitedBrokers.add(id)
-    await alterRates(this.#cluster, brokers, () => String(bytesPerSecond))
+    return lists
   }
 
-  /** Throws `RequestRefusedError`. */
-  async remove(): Promise<void> {
-    await alterRates(
-      this.#cluster,
-      [...this.#limitedBrokers],
-      (id, key) => this.#operatorRates.get(id)?.get(key) ?? null,
-    )
-    this.#limitedBrokers.clear()
-    await this.#writeLists(new Map())
-  }
-
-  /** A running reassignment keeps its throttle. */
-  async removeIfIdle(): Promise<void> {
-    const running = await this.#cluster.retrying(() => listReassignments(this.#cluster))
-    if (running.length === 0) await this.remove()
-  }
-
-  async #readLists(): Promise<void> {
+  async #readLists(): Promise<Settings<string>> {
     const cluster = this.#cluster
+    const lists: Settings<string> = new Map()
     const names = (await cluster.retrying(() => cluster.allTopics())).map(({ name }) => name)
     for (const { topic, own } of await cluster.retrying(() => describeTopicSettings(cluster, names, listKeys))) {
       for (const [key, value] of own) {
         if (value.trim() === '*') this.#wildcards.add(`${topic} ${key}`)
-        else if (value !== '') this.#lists.set(topic, (this.#lists.get(topic) ?? new Map()).set(key, value))
+        else if (value !== '') lists.set(topic, (lists.get(topic) ?? new Map()).set(key, value))
       }
+    }
+    return lists
+  }
+
+  /** False, with nothing added, if a list has no room. */
+  async #tryAppend(lists: Settings<string>, added: Settings<string>): Promise<boolean> {
+    try {
+      for (const [topic, values] of lists) {
+        await alterList(this.#cluster, topic, 'append', values)
+        added.set(topic, values)
+      }
+      return true
+    } catch (error) {
+      if (!isListFull(error)) throw error
+      await this.#subtract(added)
+      return false
     }
   }
 
-  async #readRates(): Promise<void> {
-    const cluster = this.#cluster
-    const read = async (id: number) => {
-      const entries = await cluster
-        .retrying(() => describeConfigs(cluster, { kind: 'broker', name: String(id) }))
-        .catch((error: unknown) => {
-          if (isPermissionFault(error) || error instanceof UnknownBrokerError) return []
-          throw error
-        })
-      const own = entries.filter(({ key, source }) => source === 'broker' && rateKeys.includes(key))
-      if (own.length === 0) return
-      if (this.#lists.size > 0) this.#limitedBrokers.add(id)
-      else this.#operatorRates.set(id, new Map(own.map(({ key, value }) => [key, value ?? ''])))
-    }
-    await Promise.all([...cluster.addresses.keys()].map(read))
+  async #subtract(added: Settings<string>): Promise<void> {
+    for (const [topic, values] of added) await alterList(this.#cluster, topic, 'subtract', values)
+    added.clear()
   }
 
   /** Replaces all lists of single replicas. */
-  async #writeLists(lists: Settings<string>): Promise<void> {
+  async #replaceLists(lists: Settings<string>): Promise<void> {
     const changes = new Map<string, Map<string, string | null>>()
     for (const [topic, values] of [...this.#lists, ...lists]) {
       for (const key of values.keys()) {
@@ -140,6 +215,32 @@ export class BatchThrottle {
       await alterTopicSettings(this.#cluster, new Map(some), check)
     this.#lists = lists
   }
+}
+
+/** The rates that these brokers have of their own. */
+async function readRates(cluster: Cluster, brokers: readonly number[]): Promise<Settings<number>> {
+  const rates: Settings<number> = new Map()
+  const read = async (id: number) => {
+    const entries = await cluster
+      .retrying(() => describeConfigs(cluster, { kind: 'broker', name: String(id) }))
+      .catch((error: unknown) => {
+        if (isPermissionFault(error) || error instanceof UnknownBrokerError) return []
+        throw error
+      })
+    const own = entries.filter(({ key, source }) => source === 'broker' && rateKeys.includes(key))
+    if (own.length > 0) rates.set(id, new Map(own.map(({ key, value }) => [key, value ?? ''])))
+  }
+  await Promise.all(brokers.map(read))
+  return rates
+}
+
+function hasOtherEntries(lists: Settings<string>, own: Settings<string>): boolean {
+  return [...lists].some(([topic, values]) =>
+    [...values].some(([key, value]) => {
+      const entries = new Set(own.get(topic)?.get(key)?.split(','))
+      return value.split(',').some((entry) => !entries.has(entry.trim()))
+    }),
+  )
 }
 
 /** Splits a batch whose replicas are too many for the lists of a throttle. */

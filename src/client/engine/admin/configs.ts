@@ -138,8 +138,30 @@ interface TopicSettings extends TopicResult {
 
 export const topicsPerRequest = 500
 
-/** The settings of many topics: those of `keys`, or all for null. It does not retry. */
+/** These codes say something about the topic. Any other says that the broker has not looked at it. */
+const topicCodes: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+])
+
+/**
+ * The settings of many topics: those of `keys`, or all for null. It does not retry. A topic that is missing or denied has its
+ * `errorCode`. Other refusals throw `RequestRefusedError`, so that no caller takes them for a topic without settings.
+ */
 export async function describeTopicSettings(
+  cluster: Cluster,
+  topics: readonly string[],
+  keys: readonly string[] | null,
+): Promise<TopicSettings[]> {
+  const described = await surveyTopicSettings(cluster, topics, keys)
+  for (const { topic, errorCode, errorMessage } of described)
+    if (!topicCodes.has(errorCode)) expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
+  return described
+}
+
+/** Like `describeTopicSettings`, for a caller that reports every `errorCode` itself. */
+export async function surveyTopicSettings(
   cluster: Cluster,
   topics: readonly string[],
   keys: readonly string[] | null,

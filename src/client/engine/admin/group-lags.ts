@@ -1,10 +1,18 @@
-import { jsonKeyOf, partitionName, RookeryError, type TopicPartition } from '../../../foundation/base/index.ts'
+import {
+  counted,
+  jsonKeyOf,
+  nameText,
+  partitionName,
+  RookeryError,
+  someOf,
+  type TopicPartition,
+} from '../../../foundation/base/index.ts'
 import { nextTurn } from '../../../foundation/platform/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { latest, probeOffsets } from '../offsets.ts'
-import { idsPerRequest } from '../request-limits.ts'
+import { askAboutGroups, refusalText } from './group-answers.ts'
 import { allPartitionsOf, type GroupListing, listGroups, listingOf } from './groups.ts'
 import { askShareOffsets } from './share-offsets.ts'
 
@@ -15,6 +23,17 @@ export interface GroupLag extends GroupListing {
   readonly lag: number | null
   /** As in `GroupDescription`. Above 0, the lag is a lower bound. */
   readonly uncommittedPartitions: number
+  /** Set if the coordinator has refused to tell about the group. A missing lag or topic then means nothing. */
+  readonly problem?: string
+}
+
+/** One sentence for each reason why groups could not be read. */
+export function lagProblemsOf(groups: readonly GroupLag[]): string[] {
+  const refused = groups.filter(({ problem }) => problem !== undefined)
+  return [...Map.groupBy(refused, ({ problem }) => problem)].map(
+    ([problem, own]) =>
+      `The lag of ${counted(own.length, 'group')} is unknown (${someOf(own.map(({ groupId }) => nameText(groupId)))}): ${problem}`,
+  )
 }
 
 /** A coordinator in this process. Reading its memory is much cheaper than asking it. */
@@ -126,21 +145,25 @@ async function fetchShareLags(
   rows: readonly Row[],
   onlyTopic: string | undefined,
 ): Promise<void> {
-  const connection = await cluster.watched(coordinatorId)
-  if (!connection.serves(apis.DescribeShareGroupOffsets)) return
-  for (let start = 0; start < rows.length; start += idsPerRequest) {
-    const byId = new Map(rows.slice(start, start + idsPerRequest).map((row) => [row.groupId, row]))
-    for (const { groupId, offsets } of await askShareOffsets(connection, [...byId.keys()])) {
-      const row = byId.get(groupId)
-      if (row === undefined) continue
+  if (!(await cluster.watched(coordinatorId)).serves(apis.DescribeShareGroupOffsets)) return
+  await askAboutGroups(cluster, coordinatorId, rows, {
+    ask: askShareOffsets,
+    onAnswer(row, { offsets }) {
       row.topics = [...new Set(offsets.map(({ topic }) => topic))].sort()
-      const counted = offsets.filter(({ topic }) => onlyTopic === undefined || topic === onlyTopic)
-      const lags = counted.flatMap(({ lag }) => lag ?? [])
-      if (lags.length === 0 || counted.some(({ errorCode }) => errorCode !== 0)) continue
+      const wanted = offsets.filter(({ topic }) => onlyTopic === undefined || topic === onlyTopic)
+      const lags = wanted.flatMap(({ lag }) => lag ?? [])
+      const refused = wanted.find(({ errorCode }) => errorCode !== 0)
+      if (refused !== undefined) row.problem = refusalText(refused.errorCode)
+      if (lags.length === 0 || refused !== undefined) return
       row.lag = lags.reduce((sum, lag) => sum + lag)
-      row.uncommittedPartitions = counted.length - lags.length
-    }
-  }
+      row.uncommittedPartitions = wanted.length - lags.length
+    },
+    onRefused: noteProblem,
+  })
+}
+
+function noteProblem(row: Row, problem: string): void {
+  row.problem = problem
 }
 
 /** A `GroupLag` while it is summed up. */
@@ -148,6 +171,7 @@ interface Row extends GroupListing {
   topics: readonly string[]
   lag: number | null
   uncommittedPartitions: number
+  problem?: string
 }
 
 async function fetchCommits(
@@ -156,23 +180,26 @@ async function fetchCommits(
   rows: readonly Row[],
   commits: Commits,
 ): Promise<void> {
-  const connection = await cluster.watched(coordinatorId)
-  for (let start = 0; start < rows.length; start += idsPerRequest) {
-    const asked = rows.slice(start, start + idsPerRequest)
-    const groups = asked.map(({ groupId }) => ({ groupId, topics: null }))
-    const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups, mayBeStale: true })
-    const byId = new Map(asked.map((row) => [row.groupId, row]))
-    for (const { groupId, topics } of answer.groups) {
-      const row = byId.get(groupId)
-      if (row === undefined) continue
+  await askAboutGroups(cluster, coordinatorId, rows, {
+    async ask(connection, groupIds) {
+      const groups = groupIds.map((groupId) => ({ groupId, topics: null }))
+      const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups, mayBeStale: true })
+      // A sum without one of its partitions would understate the lag.
+      return answer.groups.map(({ groupId, errorCode, topics }) => {
+        const refused = topics.flatMap(({ partitions }) => partitions).find((each) => each.errorCode !== 0)
+        return { groupId, errorCode: errorCode || (refused?.errorCode ?? 0), topics }
+      })
+    },
+    onAnswer(row, { topics }) {
       row.topics = topics.map(({ name }) => name).sort()
       for (const { name, partitions } of topics) {
         for (const { partitionIndex, committedOffset } of partitions) {
           commits.add(name, partitionIndex, row, committedOffset)
         }
       }
-    }
-  }
+    },
+    onRefused: noteProblem,
+  })
 }
 
 async function readCommits(

@@ -189,8 +189,11 @@ export interface CommittedOffset extends TopicPartition {
 }
 
 async function coordinatorAddress(cluster: Cluster, groupId: string): Promise<string> {
-  const { host, port } = await cluster.askAny((connection) => connection.call(apis.FindCoordinator, { key: groupId }))
-  return addressText({ host, port })
+  return await cluster.retrying(async () => {
+    const found = await cluster.askAny((connection) => connection.call(apis.FindCoordinator, { key: groupId }))
+    expectNoError(`Coordinator of group ${groupId}`, found.errorCode)
+    return addressText(found)
+  })
 }
 
 async function groupOffsets(

@@ -1,7 +1,7 @@
 import type { TopicPartition } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { RequestRefusedError, UnknownBrokerError } from '../errors.ts'
+import { expectNoError, RequestRefusedError, UnknownBrokerError } from '../errors.ts'
 
 /** The target folder of a replica on its broker. */
 export interface ReplicaFolder extends TopicPartition {
@@ -40,7 +40,12 @@ export async function notInFolders(cluster: Cluster, folders: readonly ReplicaFo
       topic,
       partitions: own.filter((each) => each.topic === topic).map(({ partition }) => partition),
     }))
-    const { results } = await connection.call(apis.DescribeLogDirs, { topics }, { timeoutMs: cluster.timeoutMs })
+    const { errorCode, results } = await connection.call(
+      apis.DescribeLogDirs,
+      { topics },
+      { timeoutMs: cluster.timeoutMs },
+    )
+    expectNoError(`Log directories of broker ${broker}`, errorCode)
     const isThere = ({ topic, partition, path }: ReplicaFolder) =>
       results
         .filter(({ logDir }) => logDir === path)

@@ -9,7 +9,7 @@ import {
 import { apis, type DescribeClusterResponse } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { latest, probeOffsets } from '../offsets.ts'
-import { groupLags } from './group-lags.ts'
+import { groupLags, lagProblemsOf } from './group-lags.ts'
 import { listGroups } from './groups.ts'
 import { findHanging } from './hanging-transactions.ts'
 
@@ -93,7 +93,7 @@ async function hangingWarnings(cluster: Cluster): Promise<RescueWarning[]> {
 
 async function groupWarnings(cluster: Cluster): Promise<RescueWarning[]> {
   const ahead: (TopicPartition & { readonly groupId: string; readonly offset: number })[] = []
-  await groupLags(
+  const lags = await groupLags(
     cluster,
     await listGroups(cluster),
     undefined,
@@ -111,8 +111,15 @@ async function groupWarnings(cluster: Cluster): Promise<RescueWarning[]> {
       ? `${groupId} in ${partitionName(topicPartition)} (at ${offset}, end ${end})`
       : []
   })
-  if (names.length === 0) return []
+  const unread = lagProblemsOf(lags).map((summary) => ({
+    summary,
+    advice: 'Check again when all partitions are in sync',
+  }))
+  if (names.length === 0) return unread
   const advice =
     'When those partitions are in sync, and before producers start, run `rookery groups reset-offsets GROUP --topic TOPIC --partition N --shift-by 0 --execute`'
-  return [{ summary: `Groups are past the end of a log, and would skip new records: ${someOf(names)}`, advice }]
+  return [
+    { summary: `Groups are past the end of a log, and would skip new records: ${someOf(names)}`, advice },
+    ...unread,
+  ]
 }

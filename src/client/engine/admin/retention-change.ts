@@ -6,7 +6,7 @@ import {
   type ConfigEntry,
   type ConfigResource,
   describeConfigs,
-  describeTopicSettings,
+  surveyTopicSettings,
 } from './configs.ts'
 
 /** A broker's default for each has the prefix `log.`. */
@@ -54,7 +54,7 @@ export async function retentionChanges(
   const ids = [...cluster.addresses.keys()]
   const asked = isOfBrokers || keys.some((key) => changeOf(key)?.operation === 'delete') ? ids : []
   const brokers = new Map(await Promise.all(asked.map(async (id) => [id, await brokerDefaults(cluster, id)] as const)))
-  for (const settings of await describeTopicSettings(cluster, [...partitionsByTopic.keys()], [...keys, tieringKey])) {
+  for (const settings of await surveyTopicSettings(cluster, [...partitionsByTopic.keys()], [...keys, tieringKey])) {
     const { topic, own, effective } = settings
     if (settings.errorCode !== 0) {
       found.uncheckedTopics.add(topic)

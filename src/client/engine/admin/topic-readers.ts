@@ -1,11 +1,14 @@
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { assignedPartitions } from '../membership.ts'
-import { idsPerRequest } from '../request-limits.ts'
+import { askAboutGroups } from './group-answers.ts'
 import { type GroupLag, groupLags, type LocalCoordinator } from './group-lags.ts'
 import type { GroupListing } from './groups.ts'
 
-/** Those of `groups` that have committed an offset in `topic` or are assigned one of its partitions, with their lag in it. */
+/**
+ * Those of `groups` that have committed an offset in `topic` or are assigned one of its partitions, with their lag in it.
+ * A group that could not be read is included, with its `problem`.
+ */
 export async function readersOf(
   cluster: Cluster,
   topic: string,
@@ -16,25 +19,30 @@ export async function readersOf(
   const hasCommits = ({ topics }: GroupLag) => topics.includes(topic)
   const others = lags.filter((each) => each.state !== 'Empty' && each.protocolType === 'consumer' && !hasCommits(each))
   const assigned = new Set<string>()
+  const problems = new Map<string, string>()
+  const onRefused = ({ groupId }: GroupLag, problem: string) => void problems.set(groupId, problem)
   for (const [coordinatorId, own] of Map.groupBy(others, (each) => each.coordinatorId)) {
-    const connection = await cluster.watched(coordinatorId)
-    while (own.length > 0) {
-      const byType = Map.groupBy(own.splice(0, idsPerRequest), ({ type }) => type)
-      const [classic, groupIds] = ['classic', 'consumer'].map((type) => byType.get(type)?.map(({ groupId }) => groupId))
-      const ofClassic = classic && (await connection.call(apis.DescribeGroups, { groups: classic }))
-      for (const { groupId, members } of ofClassic?.groups ?? []) {
+    const ofType = (wanted: string) => own.filter(({ type }) => type === wanted)
+    await askAboutGroups(cluster, coordinatorId, ofType('classic'), {
+      ask: async (connection, groups) => (await connection.call(apis.DescribeGroups, { groups })).groups,
+      onAnswer({ groupId }, { members }) {
         if (members.some(({ memberAssignment }) => assigns(memberAssignment, topic))) assigned.add(groupId)
-      }
-      const ofConsumers =
-        groupIds &&
-        (await connection.call(apis.ConsumerGroupDescribe, { groupIds, includeAuthorizedOperations: false }))
-      for (const { groupId, members } of ofConsumers?.groups ?? []) {
+      },
+      onRefused,
+    })
+    await askAboutGroups(cluster, coordinatorId, ofType('consumer'), {
+      ask: async (connection, groupIds) =>
+        (await connection.call(apis.ConsumerGroupDescribe, { groupIds, includeAuthorizedOperations: false })).groups,
+      onAnswer({ groupId }, { members }) {
         const topics = members.flatMap(({ assignment }) => assignment.topicPartitions)
         if (topics.some(({ topicName }) => topicName === topic)) assigned.add(groupId)
-      }
-    }
+      },
+      onRefused,
+    })
   }
-  return lags.filter((each) => hasCommits(each) || assigned.has(each.groupId))
+  return lags
+    .map((each) => (problems.has(each.groupId) ? { ...each, problem: problems.get(each.groupId)! } : each))
+    .filter((each) => hasCommits(each) || assigned.has(each.groupId) || each.problem !== undefined)
 }
 
 function assigns(assignment: Buffer, topic: string): boolean {

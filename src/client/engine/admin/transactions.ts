@@ -75,8 +75,10 @@ export async function surveyOpenTransactions(
         const described = await connection.call(apis.DescribeTransactions, {
           transactionalIds: ids.splice(0, idsPerRequest),
         })
-        // The others have ended or moved since they were listed.
         for (const found of described.transactionStates) {
+          // It may have ended or expired since it was listed.
+          if (found.errorCode !== ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
+            expectNoError(`Transaction ${found.transactionalId}`, found.errorCode)
           if (openStates.includes(found.transactionState))
             open.set(jsonKeyOf(found.transactionalId), descriptionOf(found))
         }

@@ -5,6 +5,7 @@ import {
   type GroupDescription,
   type GroupLag,
   groupLags,
+  lagProblemsOf,
   latest,
   type OffsetReset,
   parseFroms,
@@ -90,7 +91,11 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
       },
     )
     for (const row of rows) stalls.note(row, unread.get(row.groupId)!, topic)
-    return { ...page, rows: sortedBy(rows, orders[sort], isDescending), problems }
+    return {
+      ...page,
+      rows: sortedBy(rows, orders[sort], isDescending),
+      problems: [...problems, ...lagProblemsOf(rows)],
+    }
   })
   const found = await findStalls(list.rows, context)
   const withTrend = (row: GroupLag) => ({
