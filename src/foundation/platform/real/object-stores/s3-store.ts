@@ -189,7 +189,8 @@ class S3Store implements ObjectStore {
       }
       tokens.add(ContinuationToken)
       const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, StartAfter, ContinuationToken })
-      const request = () => this.#attempt('list', signal, (options) => this.#client.send(command, options))
+      const request = () =>
+        this.#attempt('list', signal, (options) => this.#client.send(command, options).then(wholePage))
       page = await (page === undefined || retrying === undefined ? request() : retrying(request))
       count += page.Contents?.length ?? 0
       yield page
@@ -214,7 +215,8 @@ class S3Store implements ObjectStore {
     } catch (error) {
       const { name = '', $metadata } = error as Partial<sdk.S3ServiceException>
       const status = $metadata?.httpStatusCode ?? 0
-      const isRefused = name === 'CredentialsProviderError' || (status >= 400 && status < 500 && status !== 429)
+      const isRefused =
+        name === 'CredentialsProviderError' || (status >= 400 && status < 500 && ![408, 429].includes(status))
       const { endpoint } = this.#location
       const where = endpoint === undefined ? this.url : `${this.url} at ${endpoint}`
       const retriable = !isRefused || name === 'RequestTimeout' || name === 'ExpiredToken'
@@ -243,6 +245,13 @@ class S3Store implements ObjectStore {
       .replace(/(https?:\/\/)\S*@/g, '$1')
       .replace(/\b(Credential|Signature)=[^\s,]+/g, '$1=[hidden]')
   }
+}
+
+/** A proxy's page, or a body that breaks off, may come with status 200. The SDK takes it for a listing with fewer objects. */
+function wholePage(page: sdk.ListObjectsV2CommandOutput): sdk.ListObjectsV2CommandOutput {
+  const { IsTruncated, KeyCount = 0, Contents = [], CommonPrefixes = [] } = page
+  if (IsTruncated !== undefined && Contents.length + CommonPrefixes.length >= KeyCount) return page
+  throw new Error('The response is not a whole listing')
 }
 
 function piecesOf(chunk: Uint8Array): Uint8Array[] {

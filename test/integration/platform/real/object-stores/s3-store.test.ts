@@ -106,6 +106,24 @@ test("a backup's listing repeats a page that has failed, and not the pages befor
   expect([objects.map(({ key }) => key).join(''), requestCount]).toEqual(['01234', 7])
 })
 
+test.for<[string, Reply]>([
+  ['no body', { status: 200 }],
+  ["a proxy's page", { status: 200, body: '<html><body>Maintenance</body></html>' }],
+  [
+    'fewer objects than it counts',
+    {
+      status: 200,
+      body: '<ListBucketResult><IsTruncated>false</IsTruncated><KeyCount>1</KeyCount></ListBucketResult>',
+    },
+  ],
+  ['status 408', { status: 408 }],
+])('a listing is repeated after a response with %s', async ([, reply]) => {
+  let requestCount = 0
+  const { store } = await setUp(({ url }) => ([1, 4].includes(++requestCount) ? reply : pageFor(url!, String)))
+  const objects = await retryingStore(store, createRealPlatform().timers).list('')
+  expect(objects.map(({ key }) => key).join('')).toBe('01234')
+})
+
 test.for([
   [
     'finds the end of a partition whose listing takes 20 s',
