@@ -1,3 +1,14 @@
+/**
+ * One replica's list of a partition's objects, and its choice among them.
+ *
+ * The store can hold slices of several histories. Say that the leader of epoch 3 uploads offsets 100 to 199, and is then replaced
+ * by one that lacks those from 150 on. The new leader writes other records there in epoch 4, and uploads them too. Both slices
+ * have offset 160, and only the replica's own leader epochs say which one is right. Its epoch 3 ends at 150, so the first slice
+ * *counts* only up to there. The part of a slice that counts is an `Extent`. Reads, uploads and local retention all go by those.
+ *
+ * A listing takes time, and uploads go on meanwhile. So each entry notes when it was last seen, and a listing removes only those
+ * that were known before it began.
+ */
 import type { Offset } from '../../foundation/base/index.ts'
 import { type HeapAccount, nextTurn } from '../../foundation/platform/index.ts'
 import type { EpochEntry } from '../log/index.ts'

@@ -28,6 +28,8 @@
  *   as deleted. An unknown topic id or an unknown name is never a reason to delete.
  * - A slow or absent store delays no start, local read or write, except after an unclean election or a lost log. A failed read
  *   is retried, or is a retriable error. It is never "out of range", a skipped gap or a fault of the log directory.
+ *
+ * `Uploader` asserts a slice's offsets before it writes one. A failed assertion is a bug and ends the node, with nothing uploaded.
  */
 export { PartitionKeys, rootOf } from './keys.ts'
 export type {

@@ -108,6 +108,11 @@ export interface TieredPartition extends RemoteLog {
   states(): AsyncIterable<LogStartState>
   /** For a leader that may lack uploaded records. Undefined unless the newest epoch in the store ends beyond the log. */
   recordsBeyondLog(): Promise<UploadedHistory | undefined>
+  /**
+   * After `recordsBeyondLog` has found none: the end of the log's last slice, and the producers whose transaction is open there
+   * and was aborted later. See `UploadedHistory.abortedAtEnd`. Undefined without such a slice.
+   */
+  outcomesAtUploadedEnd(): Promise<{ readonly endOffset: Offset; readonly aborted: ReadonlySet<number> } | undefined>
   /** Nothing uses the log afterwards. */
   close(): void
 }

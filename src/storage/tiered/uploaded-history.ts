@@ -49,7 +49,10 @@ export async function historyBeyond(
 }
 
 /** A slice's table lists every aborted transaction that overlaps the slice, even if its marker lies beyond. */
-async function abortedAtEndOf({ environment, downloads }: Source, slice: SliceObject): Promise<ReadonlySet<number>> {
+export async function abortedAtEndOf(
+  { environment, downloads }: Pick<Source, 'environment' | 'downloads'>,
+  slice: SliceObject,
+): Promise<ReadonlySet<number>> {
   const { aborted } = await environment.tables.fetch(downloads.table(slice))
   const producerIds = new Set<number>()
   for (let index = aborted.countBelow(slice.endOffset); index < aborted.count; index++)

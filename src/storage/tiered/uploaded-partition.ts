@@ -21,7 +21,7 @@ import type { TieredPartition, TieredReplica, TieringStatus, UploadedHistory } f
 import { SliceReader } from './slice-reader.ts'
 import { SliceTimes } from './slice-times.ts'
 import { findMaxTimestamp, findTimestamp, type SearchedSlices } from './time-search.ts'
-import { historyBeyond } from './uploaded-history.ts'
+import { abortedAtEndOf, historyBeyond } from './uploaded-history.ts'
 import { Uploader } from './uploader.ts'
 
 /** The pause after a round with work. It doubles up to the task interval while nothing happens, or while the store fails. */
@@ -160,8 +160,19 @@ export class UploadedPartition implements TieredPartition {
 
   async recordsBeyondLog(): Promise<UploadedHistory | undefined> {
     await this.#tried('list', () => this.#catalog.listAll())
+    // The leader is about to give the offsets of any uploads to new records, so one empty listing is not enough.
+    if (this.#catalog.objects('slice').length === 0) await this.#tried('list', () => this.#catalog.listAll())
     const source = { environment: this.#environment, catalog: this.#catalog, downloads: this.#downloads }
     return await historyBeyond(source, this.#replica)
+  }
+
+  async outcomesAtUploadedEnd(): ReturnType<TieredPartition['outcomesAtUploadedEnd']> {
+    const { logStartOffset, logEndOffset } = this.#replica.log
+    const isOwnEnd = ({ slice, endOffset }: Extent) => endOffset === slice.endOffset && endOffset <= logEndOffset
+    const slice = [...this.#catalog.extentsFrom(logStartOffset)].findLast(isOwnEnd)?.slice
+    if (slice === undefined) return undefined
+    const aborted = await abortedAtEndOf({ environment: this.#environment, downloads: this.#downloads }, slice)
+    return { endOffset: slice.endOffset, aborted }
   }
 
   /** `find` gets the slices up to the first hole, and the error for that hole. */

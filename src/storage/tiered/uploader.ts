@@ -14,7 +14,7 @@
  * So the leadership is checked again before the upload. After it, the store's marker is checked, so that an upload into the
  * wrong place does not count.
  */
-import { freeBuffer, type Offset } from '../../foundation/base/index.ts'
+import { assert, freeBuffer, type Offset } from '../../foundation/base/index.ts'
 import { nextTurn } from '../../foundation/platform/index.ts'
 import { BatchView } from '../../foundation/protocol/index.ts'
 import { Chase } from '../log/index.ts'
@@ -106,6 +106,8 @@ export class Uploader {
         return false
       }
       const { endOffset, maxTimestamp } = writer
+      assert(firstOffset < endOffset, 'a slice begins where the one before it ended, and goes on from there')
+      assert(endOffset <= stableOffset, 'only records below the last stable offset are uploaded')
       const chunks = writer.finish(previousEpoch)
       const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0)
       await copyThrottle.take(sizeBytes)

@@ -233,9 +233,11 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     for (let failures = 0; this.#isAttached && !signal.aborted; failures++) {
       try {
         await this.#starting
-        const found = this.remote.recordsBeyondLog()
-        const history = await (isRequired ? found : within(timers, maxDoubtWaitMs, found))
-        if (history === 'overdue') throw new Error(`No response within ${maxDoubtWaitMs} ms`)
+        const asking = this.#askStore()
+        const found = await (isRequired ? asking : within(timers, maxDoubtWaitMs, asking))
+        if (found === 'overdue') throw new Error(`No response within ${maxDoubtWaitMs} ms`)
+        const { history, outcomes } = found
+        if (outcomes !== undefined) await this.#endOpenTransactions(outcomes.aborted, signal, outcomes.endOffset)
         if (history === undefined || signal.aborted) break
         isRequired = true
         await this.#restore(history, signal)
@@ -255,6 +257,13 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     this.#takeover = undefined
     this.#isTakeoverDone = true
     this.#options.onChanged()
+  }
+
+  /** If the log lacks no record, it may still lack markers: the node may have died in `#restore`, just before it wrote them. */
+  async #askStore() {
+    const history = await this.remote.recordsBeyondLog()
+    const mayLackMarkers = history === undefined && this.log.hasOpenTransactions
+    return { history, outcomes: mayLackMarkers ? await this.remote.outcomesAtUploadedEnd() : undefined }
   }
 
   async #restore(history: UploadedHistory, signal: AbortSignal): Promise<void> {
@@ -284,12 +293,18 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
    * there. The coordinator has finished such a transaction, and sends no marker again. Without one, `read_committed` readers
    * would wait for ever, or the producer's next marker would decide the outcome of these records too.
    */
-  async #endOpenTransactions(aborted: ReadonlySet<number>, signal: AbortSignal): Promise<void> {
+  async #endOpenTransactions(
+    aborted: ReadonlySet<number>,
+    signal: AbortSignal,
+    uploadedEndOffset = Infinity,
+  ): Promise<void> {
     const { log } = this
     const { config, clock, logger } = this.#options
     // A mirror copies the markers from its source, at their offsets.
     if (!log.hasOpenTransactions || config().mirror?.hasSource === true) return
-    const open = [...log.activeProducers()].filter(({ transactionStartOffset }) => transactionStartOffset >= 0)
+    const open = [...log.activeProducers()].filter(
+      ({ transactionStartOffset: start }) => start >= 0 && start < uploadedEndOffset,
+    )
     for (const { producerId, producerEpoch, coordinatorEpoch } of open) {
       if (signal.aborted) return
       const result = aborted.has(producerId) ? 'abort' : 'commit'
