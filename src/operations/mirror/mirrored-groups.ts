@@ -1,7 +1,7 @@
 import type { Cluster } from '../../client/engine/index.ts'
 import { expectNoError, isPermissionFault, type WriteFence } from '../../client/engine/index.ts'
 import type { Offset, TopicPartition } from '../../foundation/base/index.ts'
-import { apis } from '../../foundation/protocol/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import type { Notices } from '../copy/index.ts'
 import {
   type CopiedGroups,
@@ -236,13 +236,15 @@ async function deleteOffsets(
       return expectNoError(`Group ${groupId}`, results[0]!.errorCode)
     }
     // OffsetDelete has no tagged fields.
-    const { errorCode } = isShare
+    const response = isShare
       ? await coordinator.call(apis.DeleteShareGroupOffsets, {
           groupId,
           topics: topics.map(({ name }) => ({ topicName: name })),
           mirrorFence,
         })
       : await coordinator.call(apis.OffsetDelete, { groupId, topics })
-    expectNoError(`Offsets of group ${groupId}`, errorCode)
+    const results = 'responses' in response ? response.responses : response.topics.flatMap((topic) => topic.partitions)
+    for (const { errorCode } of [response, ...results])
+      if (errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) expectNoError(`Offsets of group ${groupId}`, errorCode)
   })
 }
