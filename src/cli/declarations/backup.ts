@@ -26,7 +26,7 @@ export function addBackup(program: Command): void {
     .option('--interval <duration>', 'with --follow: the time between snapshots (default: 5m)', duration)
     .option('--keep <duration>', 'how far back a restore can go; the location remembers it (default: 7d)', duration)
     .option('--shorten-keep', 'let --keep replace a longer time that the location remembers')
-    .option('--accept-loss', 'go on although the cluster has lost all topics of the backup, which then expire')
+    .option('--accept-loss', 'let the topics and records that the cluster has lost expire from the backup')
     .addOption(metricsAddress())
     .action(async (topics: string[], options: backupCommands.CreateOptions) => (await load()).create(topics, options))
   reading(backup.command('verify').description('read all of a backup, and report what is missing or damaged'))

@@ -54,17 +54,28 @@ export class Archive {
 
   /** A listing is not atomic. The snapshots come first, so that none is seen without its slices. */
   async readInventory(): Promise<Inventory> {
+    return (await this.#listAll()).inventory
+  }
+
+  /** As `readInventory`, but once more if its two listings differ in the newest snapshot. A restore would miss that one. */
+  async readAgreedInventory(): Promise<Inventory> {
+    const { inventory, isAgreed } = await this.#listAll()
+    return isAgreed ? inventory : await this.readInventory()
+  }
+
+  async #listAll(): Promise<{ inventory: Inventory; isAgreed: boolean }> {
     const snapshots = await this.listSnapshots()
     const written: StoredObject[] = []
     this.#writesInListings.add(written)
     const listing = new Listing(this.clusterId)
     const pages = this.store.list(`${this.clusterId}/`, { onPage: (objects) => listing.add(objects) })
     listing.add(await pages.finally(() => this.#writesInListings.delete(written)))
-    const inventory = { ...listing.inventory(), snapshots: snapshots.filter(({ key }) => listing.hasSnapshot(key)) }
+    const listed = listing.inventory()
+    const inventory = { ...listed, snapshots: snapshots.filter(({ key }) => listing.hasSnapshot(key)) }
     this.#reusesLeft = Math.floor((inventory.sliceCount + snapshots.length) / listedPerCall)
     this.#known = this.#reusesLeft === 0 ? undefined : listing
     this.#known?.add(written)
-    return inventory
+    return { inventory, isAgreed: snapshots.at(-1)?.key === listed.snapshots.at(-1)?.key }
   }
 
   /**

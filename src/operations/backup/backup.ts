@@ -15,6 +15,7 @@ import {
   type SourceTopic,
 } from '../copy/index.ts'
 import { Archive, isoTime, type View } from './archive.ts'
+import { ExpiryClock, maxClockLeadMs, maxSkewMs, misdatedAmong } from './clocks.ts'
 import { readClusterParts, unreadParts } from './cluster-parts.ts'
 import { mayLackRecordsText } from './cuts.ts'
 import { expire } from './expire.ts'
@@ -29,7 +30,17 @@ import {
   selectionIdOf,
   snapshotKey,
 } from './format/index.ts'
-import { keepText, nextKeep, readBase, withUnreadKeeps } from './history.ts'
+import {
+  defaultKeepMs,
+  joined,
+  keepText,
+  type Names,
+  nextKeep,
+  readBase,
+  unlistedAmong,
+  withUnreadKeeps,
+} from './history.ts'
+import { lossReasons } from './lost-records.ts'
 import {
   ClusterLostError,
   checkSameCluster,
@@ -50,7 +61,7 @@ export interface BackupOptions {
   readonly keepMs?: number | undefined
   /** `keepMs` replaces a longer time that the location remembers. */
   readonly shortensKeep?: boolean | undefined
-  /** The first snapshot is taken even if the cluster has none of the topics that the location has. */
+  /** The first snapshot gives up what the cluster has lost: all of the location's topics, or records of some partitions. */
   readonly acceptsLoss?: boolean | undefined
   readonly onNotice: (text: string) => void
 }
@@ -61,6 +72,8 @@ export interface BackupResult {
   readonly topics: readonly string[]
   /** Selected topics that this snapshot could not save. It has their earlier state, if there is one. */
   readonly failedTopics: readonly { readonly name: string; readonly reason: string }[]
+  /** Partitions that have lost records in the cluster. The backup keeps those. */
+  readonly lostPartitions: readonly { readonly name: string; readonly reason: string }[]
   /** Consumer groups and share groups. */
   readonly groups: number
   /** Written since the result before. */
@@ -71,8 +84,6 @@ export interface BackupResult {
 
 const pollMs = 50
 const retryMs = 5000
-/** The store's clock limits the expiry too, so that a job whose clock is far ahead deletes nothing early. */
-const maxClockLeadMs = 3_600_000
 
 /** Copies a running cluster into a store. The store holds all of its state. */
 export class Backup {
@@ -80,6 +91,7 @@ export class Backup {
   readonly #archive: Archive
   readonly #records: RecordCopier
   readonly #notices: Notices
+  readonly #expiryClock: ExpiryClock
   /** The snapshot that this job wrote last, in case that the store loses it. */
   #last: { readonly key: string; readonly snapshot: Snapshot } | undefined
   #newestTimeMs: number | undefined
@@ -96,9 +108,13 @@ export class Backup {
       throw new MirrorError('A backup needs a plain cluster id, and topic ids, which Kafka has from 2.8 on')
     }
     const archive = new Archive(retryingStore(store, source.platform.timers), clusterId)
-    const { snapshot } = await archive.viewAt(await archive.listSnapshots())
+    const names = await archive.listSnapshots()
+    const { snapshot } = await archive.viewAt(names)
+    const misdated = misdatedAmong(names)
     const selected = new Set<string>(topics.map(({ topicId }) => topicId))
-    const times = snapshot?.topics.filter(({ topicId }) => selected.has(topicId)).map(({ timeMs }) => timeMs) ?? []
+    const times = (snapshot?.topics.filter(({ topicId }) => selected.has(topicId)) ?? [])
+      .map(({ timeMs }) => misdated.get(timeMs) ?? timeMs)
+      .filter((timeMs) => timeMs <= source.platform.clock.now() + maxSkewMs)
     const parts =
       patterns.length === 0 ? [] : (await readUnselectedQueueParts(source, copySelectorOf(patterns))).values()
     for (const text of parts) options.onNotice(text)
@@ -110,6 +126,7 @@ export class Backup {
     this.#archive = archive
     this.#newestTimeMs = newestTimeMs
     this.#notices = new Notices(options.onNotice)
+    this.#expiryClock = new ExpiryClock(options.source.platform.clock)
     this.#records = new RecordCopier(options.source, archive, this.#notices)
   }
 
@@ -127,6 +144,7 @@ export class Backup {
     return {
       damage: this.#records.damage.length,
       expiry: (this.#result?.expiryError ?? null) === null ? 0 : 1,
+      loss: this.#result?.lostPartitions.length ?? 0,
       topic: this.#result?.failedTopics.length ?? 0,
     }
   }
@@ -168,16 +186,23 @@ export class Backup {
     }
   }
 
-  async #takeSnapshot(): Promise<BackupResult> {
+  /**
+   * A listing may lack snapshots, and a snapshot that is built on it would forget their `--keep` and their topics. So this begins
+   * again, once, if a later listing shows such snapshots. They are then in `missed`.
+   */
+  async #takeSnapshot(missed: Names = []): Promise<BackupResult> {
     const { source, topics: patterns, acceptsLoss } = this.#options
-    const names = await this.#archive.listSnapshots()
+    const startedMs = source.platform.clock.now()
+    const names = joined(missed, await this.#archive.listSnapshots())
     const view = await readBase(this.#archive, names)
     for (const reason of view.damaged.values())
       this.#notices.once(`${reason}. The backup goes on from an earlier snapshot`)
     const { snapshot: stored, unread } = await withUnreadKeeps(this.#archive, names, view)
-    const earlier = [stored ?? [], this.#last?.snapshot ?? []].flat()
+    const { snapshot: late } = await this.#archive.viewAt(missed)
+    const earlier = [late ?? [], stored ?? [], this.#last?.snapshot ?? []].flat()
     const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
     const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
+    this.#noteClocks(names, view, timeMs)
     const unconfirmed = await source
       .confirmView()
       .catch((error: unknown) => (error instanceof UnconfirmedViewError ? error : Promise.reject(error)))
@@ -194,7 +219,7 @@ export class Backup {
       unread,
     }
     if (unconfirmed !== undefined) {
-      const outcome = await this.#salvage(identity, topics, base, unconfirmed.message)
+      const outcome = await this.#salvage(identity, topics, base, names, unconfirmed.message)
       throw new MirrorError(`${unconfirmed.message}. ${outcome}, and nothing has expired`)
     }
     const isAccepted = acceptsLoss === true && this.#last === undefined
@@ -205,7 +230,11 @@ export class Backup {
       unreadGroups.set(offsetsTopic, reason),
     )
     for (const text of parts.leftOut) this.#notices.once(text)
-    const { saved, failed, inventory } = await this.#records.copy(topics, base, timeMs)
+    const copying = { acceptsLoss: isAccepted, snapshots: names }
+    const { saved, failed, inventory } = await this.#records.copy(topics, base, timeMs, copying)
+    const missedIn = (listing: Names) => unlistedAmong(listing, names, startedMs, this.#last?.key)
+    if (missed.length === 0 && missedIn(inventory.snapshots).length > 0)
+      return await this.#takeSnapshot(missedIn(inventory.snapshots))
 
     const liveIds = new Set<string>(listed.map(({ topicId }) => topicId))
     const unseen = (base?.topics ?? []).filter(({ topicId }) => !liveIds.has(topicId))
@@ -236,9 +265,14 @@ export class Backup {
       ...parts,
     }
     const snapshot = await this.#write(mergeSnapshots(base === undefined ? [own] : [base, own]), inventory)
+    this.#records.noteSaved(saved)
     this.#nameLeftOut(snapshot, listed, saved)
-    if (failedTopics.length === 0) this.#newestTimeMs = timeMs
-    const expiryError = await this.#expire(snapshot, inventory, view, limitMs)
+    if (failedTopics.length === 0) this.#newestTimeMs = Math.min(timeMs, source.platform.clock.now())
+    const { expiryError, unlisted } = await this.#expire(snapshot, inventory, view, limitMs, missedIn)
+    if (missed.length === 0 && unlisted.length > 0) return await this.#takeSnapshot(unlisted)
+    // An empty mount point, or a typo, looks like a new location.
+    if (names.length === 0)
+      this.#notices.always(`${this.#archive.store.url} had no backup of this cluster, so a new one has begun`)
     const newBytes = this.#records.storedBytes - this.#reportedBytes
     this.#reportedBytes = this.#records.storedBytes
     const groups = parts.groups.length + parts.shareGroups.length
@@ -247,6 +281,7 @@ export class Backup {
       timeMs,
       topics: saved.map(({ name }) => name),
       failedTopics,
+      lostPartitions: saved.flatMap(lossReasons),
       groups,
       newBytes,
       expiryError,
@@ -262,6 +297,7 @@ export class Backup {
     identity: Pick<Snapshot, 'clusterId' | 'timeMs' | 'previous' | 'unsavedTopics' | 'witnessIds' | 'unread'>,
     topics: readonly SourceTopic[],
     base: Snapshot | undefined,
+    snapshots: Names,
     reason: string,
   ): Promise<string> {
     const stored = new Map(base?.topics.map((topic) => [topic.name, topic]))
@@ -270,7 +306,10 @@ export class Backup {
       if (known === undefined) return base?.deletedTopics.every((each) => each.topicId !== topicId) ?? true
       return known.topicId === topicId && known.partitions.length <= partitionCount
     })
-    const { saved, inventory } = await this.#records.copy(fitting, base, identity.timeMs, 'only-append')
+    const { saved, inventory } = await this.#records.copy(fitting, base, identity.timeMs, {
+      mode: 'only-append',
+      snapshots,
+    })
     if (saved.length === 0) return 'No topic could be saved'
     const own: Snapshot = {
       ...unreadParts,
@@ -314,16 +353,37 @@ export class Backup {
     return { lostIds: new Set(lost.map(({ topicId }) => topicId)), heldMs }
   }
 
+  #noteClocks(names: Names, { parts }: View, timeMs: number): void {
+    const newest = names.at(-1)
+    if (newest === undefined || this.#last !== undefined) return
+    const { finishedMs } = parts.get(newest.key) ?? {}
+    this.#expiryClock.noteEarlier(
+      Math.min(misdatedAmong(names).get(newest.timeMs) ?? newest.timeMs, finishedMs ?? Infinity),
+    )
+    if (timeMs > this.#options.source.platform.clock.now() + maxSkewMs) {
+      const cause = `The last snapshot is dated ${isoTime(newest.timeMs)}, so its clock was ahead, or this machine's is behind`
+      this.#notices.once(`${cause}. New snapshots are dated after it`)
+    }
+  }
+
   #keepAt(base: Snapshot | undefined, timeMs: number): { keep: Snapshot['keep']; limitMs: number } {
     const { source, keepMs, shortensKeep } = this.#options
     const shortens = shortensKeep === true && this.#last === undefined
-    const { keep, appliedMs } = nextKeep(base?.keep ?? null, { keepMs, shortens, timeMs })
+    const { keep, appliedMs } = nextKeep(base, { keepMs, shortens, timeMs })
     if (keepMs !== undefined && keepMs < appliedMs) {
-      const texts = `${keepText(appliedMs)}, so --keep ${keepText(keepMs)} does not apply`
+      const texts = `${keepText(appliedMs)}, so a --keep of ${keepText(keepMs)} does not apply`
       this.#notices.once(`This location keeps snapshots for ${texts}. Add --shorten-keep to delete the older ones`)
+    } else if (keepMs !== undefined && keepMs !== (base?.keep?.ms ?? defaultKeepMs)) {
+      this.#notices.once(`This location keeps snapshots for ${keepText(keepMs)} from now on`)
+    }
+    const nowMs = this.#expiryClock.now(appliedMs)
+    if (source.platform.clock.now() - nowMs > Math.max(appliedMs, maxClockLeadMs)) {
+      this.#notices.once(
+        "By this machine's clock, all earlier snapshots are older than --keep. They stay for now, in case that clock is ahead",
+      )
     }
     // Another job's clock may have moved `timeMs` into the future.
-    return { keep, limitMs: Math.min(timeMs, source.platform.clock.now() + 1) - appliedMs }
+    return { keep, limitMs: Math.min(timeMs, nowMs + 1) - appliedMs }
   }
 
   async #write(merged: Snapshot, { tables, snapshots }: Inventory): Promise<Snapshot> {
@@ -358,25 +418,40 @@ export class Backup {
     }
   }
 
-  /** Returns the reason if it failed. The snapshot counts all the same, and the next one tries again. */
-  async #expire(snapshot: Snapshot, inventory: Inventory, view: View, limitMs: number): Promise<string | null> {
+  /**
+   * `expiryError` is the reason if it failed. The snapshot counts all the same, and the next one tries again. Nothing is deleted if
+   * the store has `unlisted` snapshots, which `snapshot` should have been built on.
+   */
+  async #expire(
+    snapshot: Snapshot,
+    inventory: Inventory,
+    view: View,
+    limitMs: number,
+    missedIn: (listing: Names) => Names,
+  ): Promise<{ expiryError: string | null; unlisted: Names }> {
+    const done = { expiryError: null, unlisted: [] }
     try {
       const names = await this.#archive.listSnapshots()
+      const unlisted = missedIn(names)
+      if (unlisted.length > 0) return { ...done, unlisted }
       const own = names.find(({ key }) => key === this.#last!.key)
       // A snapshot that is unreadable, or that another job has just written, may ask for a longer time.
       const newest = await withUnreadKeeps(this.#archive, names, await this.#archive.viewAt(names))
       const isLonger = (newest.snapshot?.keep?.ms ?? 0) > (snapshot.keep?.ms ?? 0)
       const mayKeepLonger = names.some(({ key, timeMs }) => view.damaged.has(key) && timeMs > limitMs)
-      if (own === undefined || isLonger || (mayKeepLonger && view.snapshot === undefined)) return null
+      if (own === undefined || isLonger || (mayKeepLonger && view.snapshot === undefined)) return done
       const leadMs = this.#options.source.platform.clock.now() - own.modifiedMs
       if (own.modifiedMs > 0 && leadMs > maxClockLeadMs) {
-        return `This machine's clock is ahead of the store's, which shows ${isoTime(own.modifiedMs)}`
+        return {
+          ...done,
+          expiryError: `This machine's clock is ahead of the store's, which shows ${isoTime(own.modifiedMs)}`,
+        }
       }
       await expire(this.#archive, { ...inventory, snapshots: names }, newest.snapshot ?? snapshot, limitMs)
-      return null
+      return done
     } catch (error) {
       if (!(error instanceof ObjectStoreError)) throw error
-      return error.message
+      return { ...done, expiryError: error.message }
     }
   }
 }

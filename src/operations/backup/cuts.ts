@@ -13,10 +13,11 @@
  *   10:01     by timestamps, but not below the first snapshot's end offset
  *
  * At 10:01 the second snapshot is no lower bound. It may have read its ends at 10:02, after the mistake that the operator wants
- * to leave out.
+ * to leave out. And a snapshot that is dated too late is no upper bound: it may have read its ends before `--until`.
  */
 import type { Offset } from '../../foundation/base/index.ts'
 import { type Archive, unlessDamaged } from './archive.ts'
+import { misdatedAmong } from './clocks.ts'
 import { type Cut, DamagedObjectError, type Inventory, type Snapshot } from './format/index.ts'
 
 /** One generation of a partition. Two generations may have different records at one offset. */
@@ -40,16 +41,26 @@ export async function cutsAt(
   const [minEnds, maxEnds] = [new Map<string, Offset>(), new Map<string, Offset>()]
   for (const snapshot of await lastFinishedSnapshots(archive, inventory, untilMs))
     for (const { key, endOffset } of endsOf(snapshot)) minEnds.set(key, Math.max(endOffset, minEnds.get(key) ?? 0))
+  const misdated = misdatedAmong(inventory.snapshots)
   for (const snapshot of [base, ...later]) {
+    for (const { topicId, losses = [] } of snapshot.topics) {
+      for (const loss of losses.filter((each) => each.untilMs === untilMs))
+        minEnds.set(generationKeyOf({ ...loss, topicId }), loss.endOffset)
+    }
     const isComplete = !snapshot.leftOut.some((text) => text.startsWith(mayLackRecordsText))
     for (const { key, endOffset, timeMs } of endsOf(snapshot)) {
       if (timeMs === untilMs) minEnds.set(key, endOffset)
-      if (timeMs >= untilMs && isComplete) maxEnds.set(key, Math.min(endOffset, maxEnds.get(key) ?? Infinity))
+      const isAfter = timeMs === untilMs || (timeMs > untilMs && !misdated.has(timeMs))
+      if (isAfter && isComplete) maxEnds.set(key, Math.min(endOffset, maxEnds.get(key) ?? Infinity))
     }
   }
   return (generation) => {
-    const minEndOffset = minEnds.get(keyOf(generation)) ?? 0
-    return { untilMs, minEndOffset, maxEndOffset: Math.max(minEndOffset, maxEnds.get(keyOf(generation)) ?? Infinity) }
+    const minEndOffset = minEnds.get(generationKeyOf(generation)) ?? 0
+    return {
+      untilMs,
+      minEndOffset,
+      maxEndOffset: Math.max(minEndOffset, maxEnds.get(generationKeyOf(generation)) ?? Infinity),
+    }
   }
 }
 
@@ -72,13 +83,13 @@ async function lastFinishedSnapshots(archive: Archive, { snapshots }: Inventory,
 function endsOf({ topics }: Snapshot): { key: string; endOffset: Offset; timeMs: number }[] {
   return topics.flatMap(({ topicId, partitions, timeMs }) =>
     partitions.map(({ generation, endOffset }, partition) => ({
-      key: keyOf({ topicId, partition, generation }),
+      key: generationKeyOf({ topicId, partition, generation }),
       endOffset,
       timeMs,
     })),
   )
 }
 
-function keyOf({ topicId, partition, generation }: Generation): string {
+export function generationKeyOf({ topicId, partition, generation }: Generation): string {
   return `${topicId}/${partition}/${generation}`
 }

@@ -3,13 +3,16 @@
  *
  *   backup.ts         takes snapshots; history.ts, lost-topics.ts and cluster-parts.ts gather their contents
  *   record-copier.ts  a `Follower` with a `SliceSink`; scrubber.ts reads the slices back
+ *   lost-records.ts   keeps what a partition has lost in the cluster
+ *   clocks.ts         limits what a wrong clock can do
  *   expire.ts         the only file that deletes
  *   restore.ts        a `TargetLog`, fed from slices; verify.ts reads the same without a cluster
- *   point-in-time.ts  plans a restore to a time between two snapshots
+ *   point-in-time.ts  plans a restore to a time between two snapshots; cuts.ts and schedule-cuts.ts end its partitions
  *   archive.ts        reads and writes the objects, whose format is in `format/`
  *
  * Invariants:
- * - Nothing is deleted on a guess. A topic expires only after every broker has said that it is gone.
+ * - Nothing is deleted on a guess. A topic expires only after every broker has said that it is gone. No single listing,
+ *   clock or empty partition makes anything expire.
  * - Whatever a backup or a restore leaves out, it names. `copy/cluster-state.ts` lists all that a cluster holds.
  * - A snapshot is reported only after all of its slices were listed, or written since the last listing.
  * - A restored partition is a prefix of the source's. Partitions end at different moments, so a restore is no snapshot.

@@ -6,6 +6,7 @@
 import { forEachBounded, type Offset, partitionName, someOf, type TopicPartition } from '../../foundation/base/index.ts'
 import { policiesOf, wholeBatchesOf } from '../copy/index.ts'
 import { type Archive, isoTime, unlessDamaged } from './archive.ts'
+import { type Misdated, misdatedAmong } from './clocks.ts'
 import { type CutOf, cutsAt } from './cuts.ts'
 import {
   type Cut,
@@ -16,6 +17,7 @@ import {
   type Snapshot,
   type SnapshotTopic,
 } from './format/index.ts'
+import { beforeLosses, lacksLossText } from './lost-records.ts'
 import { isSurelyBefore, type Prefix, prefixUntil, withoutBatchesBelow } from './slice-prefix.ts'
 
 interface PlanOptions {
@@ -39,14 +41,22 @@ export async function snapshotUntil(
   options: PlanOptions,
 ): Promise<{ readonly snapshot: Snapshot; readonly caveats: readonly string[]; readonly cutOf: CutOf }> {
   const { untilMs, isSelected } = options
-  const later = base.timeMs > untilMs ? [] : await nextSnapshots(options)
+  const misdated = misdatedAmong(options.inventory.snapshots)
+  const later = (misdated.get(base.timeMs) ?? base.timeMs) > untilMs ? [] : await nextSnapshots(options, misdated)
   const next = new Map<string, SnapshotTopic>()
   for (const topic of later.flatMap(({ topics }) => topics)) {
     if (topic.timeMs > untilMs && isSelected(topic.name) && !next.has(topic.name)) next.set(topic.name, topic)
   }
   const cutOf = await cutsAt(options, base, later)
   const planner = new TopicPlanner(options, base, cutOf)
-  const topics = new Map(base.topics.map((topic) => [topic.name, topic]))
+  const wrong = [base, ...later].filter(({ timeMs }) => timeMs > untilMs && misdated.has(timeMs))
+  if (wrong.length > 0) {
+    const { timeMs } = wrong.reduce((first, each) => (each.timeMs < first.timeMs ? each : first))
+    planner.caveats.push(
+      `The snapshot of ${isoTime(timeMs)} was stored by ${isoTime(misdated.get(timeMs)!)}, so a clock was wrong. Partitions end by their timestamps, and groups and settings are those of ${isoTime(base.timeMs)}`,
+    )
+  }
+  const topics = new Map(base.topics.map((topic) => [topic.name, beforeLosses(topic, untilMs)]))
   const names = [...new Set([...topics.keys(), ...next.keys()])].filter(isSelected)
   const targetOf = (topic: SnapshotTopic | undefined) => topic?.settings['schedule.target']
   const targets = new Set([...next.values()].map(targetOf))
@@ -82,15 +92,21 @@ export async function snapshotUntil(
   return { snapshot, caveats: planner.sentences(), cutOf }
 }
 
-/** Each selection's first readable snapshot after the time, the oldest first. */
-async function nextSnapshots({ archive, inventory, untilMs }: PlanOptions): Promise<Snapshot[]> {
+/**
+ * Each selection's first readable snapshot after the time, the oldest first. Those that are only dated after it follow, the newest
+ * first: they may have a topic that was deleted before the next one.
+ */
+async function nextSnapshots({ archive, inventory, untilMs }: PlanOptions, misdated: Misdated): Promise<Snapshot[]> {
   const found = new Map<string, Snapshot>()
+  const earlier: Snapshot[] = []
   for (const { key, timeMs, selectionId } of inventory.snapshots) {
     if (timeMs <= untilMs || found.has(selectionId)) continue
     const snapshot = await unlessDamaged(archive.readSnapshot(key))
-    if (!(snapshot instanceof DamagedObjectError)) found.set(selectionId, snapshot)
+    if (snapshot instanceof DamagedObjectError) continue
+    if ((misdated.get(timeMs) ?? timeMs) > untilMs) found.set(selectionId, snapshot)
+    else earlier.push(snapshot)
   }
-  return [...found.values()]
+  return [...found.values(), ...earlier.reverse()]
 }
 
 function betweenText(fromMs: number, toMs: number): string {
@@ -133,7 +149,7 @@ class TopicPlanner {
       const existed =
         (isNeeded && before === undefined) ||
         (await this.#lastTimeMsOf(after, 0)) > (before === undefined ? -1 : sinceMs)
-      if (existed) [topic, known] = [after, undefined]
+      if (existed) [topic, known] = [beforeLosses(after, this.#options.untilMs), undefined]
       const between = betweenText(sinceMs, after.timeMs)
       if (existed || before === undefined) this.#checkStarts(name, after.partitions, between)
       if (before !== undefined) {
@@ -182,6 +198,8 @@ class TopicPlanner {
       if (next.startOffset > old.startOffset) this.#trimmed.add(before.name)
       return old
     }
+    const loss = after.losses?.find((each) => each.partition === partition && each.generation === old.generation)
+    if (loss?.untilMs === this.#options.untilMs) return old
     const own = await this.#reachOf(before, partition)
     if (own.goesOn) return old
     const name = partitionName(before.name, partition)
@@ -196,6 +214,7 @@ class TopicPlanner {
     }
     if (next.startOffset > old.startOffset)
       this.caveats.push(`${copied}, and lacks the offsets below ${next.startOffset}, which were deleted then. ${exact}`)
+    if (loss !== undefined) this.caveats.push(lacksLossText(before.name, loss))
     return next
   }
 
@@ -204,7 +223,9 @@ class TopicPlanner {
     if (!isCompacted(topic) && !(after !== undefined && isCompacted(after))) return
     const isEarlier = known !== undefined && known.timeMs < this.#options.untilMs
     for (const [partition, { startOffset }] of topic.partitions.entries()) {
-      const fromOffset = (isEarlier ? known.partitions[partition]?.endOffset : undefined) ?? startOffset
+      const knownEnd = (isEarlier ? known.partitions[partition]?.endOffset : undefined) ?? startOffset
+      // A snapshot that was still being taken at the time is whole only at its own end, which the cut need not reach.
+      const fromOffset = Math.max(startOffset, Math.min(knownEnd, this.#cutIn(topic, partition).minEndOffset))
       if (!(await this.#hasHole(topic, partition, fromOffset))) continue
       const times = [isEarlier ? known : undefined, isEarlier ? after : topic].flatMap((each) => each?.timeMs ?? [])
       this.caveats.push(

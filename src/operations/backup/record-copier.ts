@@ -1,8 +1,14 @@
 import type { Cluster } from '../../client/engine/index.ts'
 import { describeLogDirs, groupByLeader } from '../../client/engine/index.ts'
-import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
+import {
+  messageOf,
+  type Offset,
+  partitionName,
+  RookeryError,
+  type TopicPartition,
+} from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
-import type { Notices, Stop } from '../copy/index.ts'
+import type { FollowedTopic, Notices, Stop } from '../copy/index.ts'
 import {
   Follower,
   isScheduleTopic,
@@ -16,14 +22,17 @@ import {
   topicPartitionsOf,
 } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
+import { maxSkewMs, misdatedAmong } from './clocks.ts'
 import {
   type Inventory,
   type PartitionRange,
+  partitionIdOf,
   type Slice,
   type Snapshot,
   type SnapshotTopic,
   slicesFrom,
 } from './format/index.ts'
+import { withLosses } from './lost-records.ts'
 import { Scrubber } from './scrubber.ts'
 import { SliceSink } from './slice-sink.ts'
 
@@ -33,6 +42,14 @@ interface CopiedRecords {
   readonly failed: ReadonlyMap<string, string>
   /** It lists all slices of `saved`. */
   readonly inventory: Inventory
+}
+
+interface CopyOptions {
+  readonly mode?: 'only-append'
+  /** Records that the cluster has lost may expire. */
+  readonly acceptsLoss?: boolean
+  /** The listing that `base` comes from. */
+  readonly snapshots: Inventory['snapshots']
 }
 
 /** A smaller compacted partition is not worth a new generation. */
@@ -51,6 +68,9 @@ export class RecordCopier {
   readonly #sink: SliceSink
   readonly #scrubber: Scrubber
   #scrubbing: Promise<void> | undefined
+  #followed: ReadonlyMap<string, FollowedTopic> = new Map()
+  /** The partitions that have differed from their copies since their last snapshot, by `partitionName`. */
+  readonly #diverged = new Set<string>()
 
   constructor(source: Cluster, archive: Archive, notices: Notices) {
     this.#source = source
@@ -64,6 +84,7 @@ export class RecordCopier {
       source,
       sink: this.#sink,
       onStopped: (topicPartition, stop) => this.#onStopped(topicPartition, stop),
+      onSuspect: (text) => notices.once(text),
     })
   }
 
@@ -86,9 +107,9 @@ export class RecordCopier {
     topics: readonly SourceTopic[],
     base: Snapshot | undefined,
     timeMs: number,
-    mode?: 'only-append',
+    { mode, acceptsLoss = false, snapshots }: CopyOptions,
   ): Promise<CopiedRecords> {
-    await this.#follow(topics, base, timeMs)
+    await this.#follow(topics, base, snapshots)
     if (mode === undefined) await this.#rewriteCompacted(topics)
     const failed = new Map<string, string>()
     const schedules = new Set(topics.filter(isScheduleTopic).map(({ name }) => name))
@@ -105,7 +126,12 @@ export class RecordCopier {
       const refusals = await this.#sink.flush()
       for (const { name, topicId } of topics)
         if (refusals.has(topicId)) failed.set(name, refusals.get(topicId)!.message)
-      const inventory = await (round === 1 ? this.#archive.currentInventory() : this.#archive.readInventory())
+      const listing = round === 1 ? this.#archive.currentInventory() : this.#archive.readInventory()
+      const inventory = await this.#confirmed(
+        listing,
+        topics,
+        new Map(base?.topics.map((each) => [each.topicId, each])),
+      )
       if (round === 1) await this.#scrub(inventory, base)
       const unsound = copied
         .filter(({ topicPartition }) => !failed.has(topicPartition.topic))
@@ -130,7 +156,45 @@ export class RecordCopier {
         hasAllKeys: true,
         partitions: topicPartitionsOf([topic]).map((topicPartition) => ranges.get(partitionName(topicPartition))!),
       }))
-      return { saved, failed, inventory }
+      return {
+        saved: await this.#withLosses(saved, acceptsLoss ? undefined : base, inventory, failed),
+        failed,
+        inventory,
+      }
+    }
+  }
+
+  /** A topic that cannot be compared with its earlier generations is added to `failed`. */
+  async #withLosses(
+    topics: readonly SnapshotTopic[],
+    base: Snapshot | undefined,
+    inventory: Inventory,
+    failed: Map<string, string>,
+  ): Promise<SnapshotTopic[]> {
+    const known = new Map(base?.topics.map((topic) => [topic.topicId, topic]))
+    const hasDiverged = (topicPartition: TopicPartition) => this.#diverged.has(partitionName(topicPartition))
+    const clusters = { source: this.#source, archive: this.#archive, inventory, hasDiverged }
+    const saved: SnapshotTopic[] = []
+    for (const topic of topics) {
+      const [before, followed] = [known.get(topic.topicId), this.#followed.get(topic.name)!]
+      try {
+        saved.push(before === undefined ? topic : await withLosses(topic, before, { ...clusters, followed }))
+      } catch (error) {
+        if (!(error instanceof RookeryError)) throw error
+        failed.set(topic.name, messageOf(error))
+      }
+    }
+    return saved
+  }
+
+  /** The snapshot with these topics is stored, so their next generation needs a cause of its own. */
+  noteSaved(topics: readonly SnapshotTopic[]): void {
+    for (const { name, partitions } of topics) {
+      for (const [partition, { generation }] of partitions.entries()) {
+        const topicPartition = { topic: name, partition }
+        if (this.#sink.streamOf(topicPartition)?.generation === generation)
+          this.#diverged.delete(partitionName(topicPartition))
+      }
     }
   }
 
@@ -151,14 +215,24 @@ export class RecordCopier {
     return new Map([...wholeEnds, ...(targets.length === 0 ? [] : (await reach(targets)).wholeEnds)])
   }
 
-  async #follow(topics: readonly SourceTopic[], base: Snapshot | undefined, nowMs: number): Promise<void> {
+  async #follow(
+    topics: readonly SourceTopic[],
+    base: Snapshot | undefined,
+    snapshots: Inventory['snapshots'],
+  ): Promise<void> {
+    const nowMs = this.#source.platform.clock.now()
+    const misdated = misdatedAmong(snapshots)
+    // A date in the future would hide that the backup was away for longer than tombstones last.
+    const trueTimeOf = (timeMs: number) => misdated.get(timeMs) ?? (timeMs > nowMs + maxSkewMs ? 0 : timeMs)
     const known = new Map(base?.topics.map((topic) => [topic.topicId, topic]))
     const isOpen = (topic: SourceTopic) =>
       topicPartitionsOf([topic]).every(
         (topicPartition) => this.#sink.streamOf(topicPartition)?.topicId === topic.topicId,
       )
     const isKnown = (topic: SourceTopic) => isOpen(topic) && known.has(topic.topicId)
-    const inventory = topics.every(isKnown) ? undefined : await this.#archive.readInventory()
+    const inventory = topics.every(isKnown)
+      ? undefined
+      : await this.#confirmed(this.#archive.readInventory(), topics, known)
     const followed = topics.map(({ name, topicId, partitionCount, settings }) => {
       let beganMs = nowMs
       for (const topicPartition of inventory === undefined ? [] : topicPartitionsOf([{ name, partitionCount }])) {
@@ -169,9 +243,13 @@ export class RecordCopier {
         if (range !== undefined) this.#reportLoss(topicPartition, range, inventory!)
       }
       const { isCompacted } = policiesOf(settings)
-      const times = { tombstoneLifeMs: tombstoneLifeMsOf(settings), caughtUpMs: known.get(topicId)?.timeMs ?? beganMs }
+      const times = {
+        tombstoneLifeMs: tombstoneLifeMsOf(settings),
+        caughtUpMs: trueTimeOf(known.get(topicId)?.timeMs ?? beganMs),
+      }
       return { name, topicId, partitionCount, identity: topicId, isCompacted, ...times, skipsDeleted: false }
     })
+    this.#followed = new Map(followed.map((topic) => [topic.name, topic]))
     this.follower.setTopics(followed)
     this.#sink.retain(new Set(topics.map(({ name }) => name)))
     // The cause of a stop may have been removed.
@@ -182,8 +260,28 @@ export class RecordCopier {
     }
   }
 
+  /**
+   * Lists again if a saved partition has no slice at all. It would be copied again in its generation without any comparison, so
+   * one bad listing could hide that the cluster has lost its records.
+   */
+  async #confirmed(
+    listing: Promise<Inventory>,
+    topics: readonly SourceTopic[],
+    known: ReadonlyMap<string, SnapshotTopic>,
+  ): Promise<Inventory> {
+    const inventory = await listing
+    const isUnlisted = ({ topicId }: SourceTopic) =>
+      known
+        .get(topicId)
+        ?.partitions.some(
+          ({ endOffset }, partition) => endOffset > 0 && !inventory.tables.has(partitionIdOf({ topicId, partition })),
+        )
+    return topics.some(isUnlisted) ? await this.#archive.readInventory() : inventory
+  }
+
   #onStopped(topicPartition: TopicPartition, { cause, reason }: Stop): void {
     if (cause === 'old-format' || cause === 'refused') return
+    if (cause === 'diverged') this.#diverged.add(partitionName(topicPartition))
     this.#notices.always(`${partitionName(topicPartition)} is copied anew. ${reason}`)
     this.#copyAnew(topicPartition)
   }

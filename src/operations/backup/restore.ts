@@ -25,6 +25,7 @@ import {
   withAddedPartitions,
 } from '../copy/index.ts'
 import { isoTime } from './archive.ts'
+import { type Misdated, misdatedAmong } from './clocks.ts'
 import { fill, filledEndOffset, type RestoredPartition } from './fill.ts'
 import { ArchiveError, type SnapshotTopic } from './format/index.ts'
 import { restoreAccess, restoreGroupSettings } from './restore-parts.ts'
@@ -99,7 +100,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   const atSnapshot = topics.filter(({ timeMs }) => (options.untilMs ?? timeMs) === timeMs)
   const holes = await holeRemarks(backup.archive, atSnapshot, stored)
 
-  const copies = await createCopies(options, topics, sourceOf, existing)
+  const copies = await createCopies(options, topics, sourceOf, existing, misdatedAmong(backup.inventory.snapshots))
   for (const [index, { name, skippedSettings = [] }] of topics.entries()) {
     if (!skippedSettings.includes('remote.storage.enable=true') || isTieredTopic(copies[index]!.own)) continue
     const sizeMiB = Math.ceil(bytesOf(stored.flatMap((each) => (each.topic === name ? each.slices : []))) / 2 ** 20)
@@ -311,19 +312,23 @@ async function createCopies(
   topics: readonly SnapshotTopic[],
   sourceOf: (topic: SnapshotTopic) => string,
   existing: ReadonlyMap<string, DescribedTopic>,
+  misdated: Misdated,
 ): Promise<DescribedTopic[]> {
   const wanted = topics.map((topic) => {
     const { name, partitions, timeMs } = topic
     const settings = settingsOf(topic)
     if (keepsRecords) settings.set('retention.ms', '-1')
     const retentionMs = Number(settings.get('retention.ms') ?? -1)
-    if (
-      policiesOf(settings).canDeleteRecords &&
-      retentionMs >= 0 &&
-      target.platform.clock.now() - timeMs > retentionMs
-    ) {
+    const expires = (sinceMs: number) =>
+      policiesOf(settings).canDeleteRecords && retentionMs >= 0 && target.platform.clock.now() - sinceMs > retentionMs
+    if (expires(timeMs)) {
       throw new MirrorError(
         `The backup of ${name} is older than its retention.ms=${retentionMs}, so its records would expire at once. Use --keep-records`,
+      )
+    }
+    if (expires(misdated.get(timeMs) ?? timeMs)) {
+      onNotice(
+        `The backup of ${name} was stored by ${isoTime(misdated.get(timeMs)!)}, although it is dated later. Its records may expire at once, by retention.ms=${retentionMs}. To keep them, delete the topic, and restore it with --keep-records`,
       )
     }
     const there = existing.get(name)

@@ -2,6 +2,7 @@
 import { partitionName } from '../../foundation/base/index.ts'
 import { policiesOf, wholeBatchesOf } from '../copy/index.ts'
 import { type Archive, isoTime, unlessDamaged } from './archive.ts'
+import { maxSkewMs } from './clocks.ts'
 import { DamagedObjectError, type SnapshotTopic } from './format/index.ts'
 import { withoutBatchesBelow } from './slice-prefix.ts'
 import type { StoredPartition } from './stored-backup.ts'
@@ -34,8 +35,7 @@ async function hasOpenHole(archive: Archive, topic: SnapshotTopic, stored: Store
   const fromOffset = isVouchedFor ? stored.endOffset : stored.startOffset
   for (const slice of stored.slices) {
     // The holes in an earlier run's slices are harmless: the snapshot's end was read after them.
-    const isOfEarlierRun =
-      !isVouchedFor && slice.modifiedMs > 0 && slice.modifiedMs < topic.timeMs - storeClockToleranceMs
+    const isOfEarlierRun = !isVouchedFor && slice.modifiedMs > 0 && slice.modifiedMs < topic.timeMs - maxSkewMs
     if (slice.endOffset <= fromOffset || isOfEarlierRun) continue
     const batches = await unlessDamaged(archive.readSlice(slice))
     if (batches instanceof DamagedObjectError) continue
@@ -45,5 +45,3 @@ async function hasOpenHole(archive: Archive, topic: SnapshotTopic, stored: Store
   }
   return false
 }
-
-const storeClockToleranceMs = 60_000

@@ -1,6 +1,6 @@
 import { type Archive, unlessDamaged } from './archive.ts'
 import { DamagedObjectError, type Inventory, noCut, type Slice, type Snapshot } from './format/index.ts'
-import { gapText, rangesOf, SlicePlanner } from './stored-backup.ts'
+import { gapText, lostRangesOf, rangesOf, SlicePlanner } from './stored-backup.ts'
 import { lostSnapshotsOf } from './verify.ts'
 
 /** The reads of one round. They cost requests and traffic at a cloud's store. */
@@ -93,7 +93,7 @@ export class Scrubber {
   }
 
   #problemsOf(snapshot: Snapshot, inventory: Inventory, keptFromMs: number): string[] {
-    const incomplete = rangesOf(snapshot.topics).flatMap((range) => {
+    const incomplete = [...rangesOf(snapshot.topics), ...lostRangesOf(snapshot.topics)].flatMap((range) => {
       const [gap] = this.#planner.plan(inventory, [range], () => noCut)[0]!.gaps
       return gap === undefined ? [] : gapText(snapshot.clusterId, range, gap)
     })

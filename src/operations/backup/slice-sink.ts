@@ -84,7 +84,7 @@ export class SliceSink implements BatchSink {
   open(
     topicPartition: TopicPartition,
     topicId: string,
-    inventory: Inventory,
+    inventory: Pick<Inventory, 'of'>,
     known?: { generation: number; startOffset: Offset },
   ): void {
     const all = inventory.of(topicId, topicPartition.partition)

@@ -27,6 +27,7 @@ import {
 } from './format/index.ts'
 import { snapshotUntil } from './point-in-time.ts'
 import { type RetryingStore, retryingStore } from './retrying-store.ts'
+import { withScheduleCuts } from './schedule-cuts.ts'
 
 export interface BackupSelection {
   readonly store: ObjectStore
@@ -46,9 +47,9 @@ export interface StoredBackup {
   readonly topics: readonly SnapshotTopic[]
   /** The reasons why newer snapshots were passed over. */
   readonly damagedSnapshots: readonly string[]
-  /** Sentences that name what the backup does not know of the time `untilMs`. */
+  /** Sentences that name what the backup does not know of the time `untilMs`, and the schedule topics that end early. */
   readonly caveats: readonly string[]
-  /** Where a restore to `untilMs` ends a partition. */
+  /** Where a restore ends a partition. */
   readonly cutOf: CutOf
 }
 
@@ -68,7 +69,7 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
   const { untilMs = Number.POSITIVE_INFINITY } = selection
   const store = retryingStore(selection.store, timers)
   const archive = new Archive(store, await clusterIdIn(store, selection.clusterId))
-  const inventory = await archive.readInventory()
+  const inventory = await archive.readAgreedInventory()
   const { snapshots } = inventory
   let { snapshot, damaged } = await archive.viewAt(snapshots, untilMs)
   // The first snapshot has earlier records too.
@@ -86,7 +87,8 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
     ? await snapshotUntil(snapshot, { archive, inventory, untilMs, isSelected })
     : { snapshot, caveats: [], cutOf: () => noCut }
   const topics = planned.snapshot.topics.filter(({ name }) => isSelected(name))
-  return { archive, inventory, ...planned, topics, damagedSnapshots }
+  const { cutOf, caveats } = await withScheduleCuts({ archive, inventory, ...planned }, topics, planned.snapshot.topics)
+  return { archive, inventory, ...planned, cutOf, caveats: [...planned.caveats, ...caveats], topics, damagedSnapshots }
 }
 
 async function clusterIdIn(store: RetryingStore, clusterId: string | undefined): Promise<string> {
@@ -128,6 +130,10 @@ export function rangesOf(topics: readonly SnapshotTopic[]): NeededRange[] {
   return topics.flatMap(({ name: topic, topicId, partitions }) =>
     partitions.map((range, partition) => ({ topic, topicId, partition, ...range })),
   )
+}
+
+export function lostRangesOf(topics: readonly SnapshotTopic[]): NeededRange[] {
+  return topics.flatMap(({ name: topic, topicId, losses = [] }) => losses.map((loss) => ({ topic, topicId, ...loss })))
 }
 
 /** Chooses the slices for ranges of offsets, and goes around those that it has found damaged. */

@@ -3,11 +3,13 @@ import type { Timers } from '../../foundation/platform/index.ts'
 import { selectorOf } from '../copy/index.ts'
 import { isoTime, unlessDamaged } from './archive.ts'
 import { DamagedObjectError, type Snapshot, snapshotNameOf } from './format/index.ts'
+import { lossRemarks } from './lost-records.ts'
 import {
   type BackupSelection,
   bytesOf,
   findBackup,
   lastSnapshotWith,
+  lostRangesOf,
   type NeededRange,
   noTopicsText,
   rangesOf,
@@ -96,7 +98,8 @@ async function readHistory({ archive, inventory, snapshot: newest }: StoredBacku
     const snapshot = await unlessDamaged(archive.readSnapshot(key))
     if (snapshot instanceof DamagedObjectError) return void problems.push(snapshot.message)
     problems.push(...lostSnapshotsOf(snapshot, keys, newest.keptFromMs))
-    for (const range of rangesOf(snapshot.topics.filter(({ name }) => patterns.length === 0 || isSelected(name)))) {
+    const topics = snapshot.topics.filter(({ name }) => patterns.length === 0 || isSelected(name))
+    for (const range of [...rangesOf(topics), ...lostRangesOf(topics)]) {
       const id = `${range.topicId}/${range.partition}/${range.generation}`
       const { startOffset, endOffset } = ranges.get(id) ?? range
       ranges.set(id, {
@@ -126,6 +129,7 @@ export function leftOutOf({ leftOut, unsavedTopics, topics, timeMs }: Snapshot):
   return [
     ...(unsavedTopics.length > 0 ? [`Topics that were never backed up: ${unsavedTopics.join(', ')}`] : []),
     ...[...older].map(([atMs, own]) => `Last backed up at ${isoTime(atMs)}: ${own.map(({ name }) => name).join(', ')}`),
+    ...topics.flatMap(lossRemarks),
     ...leftOut,
   ]
 }

@@ -35,6 +35,10 @@ export class FollowedPartition implements FollowedTopicPartition {
   readonly holes = new Holes()
   /** No more batches are fetched. */
   isFrozen = false
+  /** A hole came so late that it may have held the tombstone of a record that was copied. */
+  mayKeepDeletedKeys = false
+  /** The time of the first chunk for an empty sink. No earlier tombstone matters. */
+  #beganMs = 0
   #wantedStartOffset: Offset = 0
   /** An end of the source that the sink has not reached yet, and the time at which it was seen. */
   #goal: { readonly offset: Offset; readonly atMs: number } | undefined
@@ -128,6 +132,9 @@ export class FollowedPartition implements FollowedTopicPartition {
     }
     // Whatever the topic's policy was at the last look: it may have changed since.
     this.holes.add(firstHole, highWatermark)
+    if (sentOffset === 0) this.#beganMs = nowMs
+    const isLate = this.wasAwayTooLong(nowMs) && nowMs - this.#beganMs > this.of.tombstoneLifeMs
+    this.mayKeepDeletedKeys = isLate && firstHole < endOffset
     cursor.sentOffset = endOffset
     cursor.fetchOffset = endOffset
     cursor.lastEpoch = lastEpoch

@@ -22,6 +22,8 @@ export interface FollowerOptions {
   readonly onStopped: (topicPartition: TopicPartition, stop: Stop) => void
   /** Records that the source deleted were passed over, because the topic allows it. `endOffset` is exclusive. */
   readonly onSkipped?: (topicPartition: TopicPartition, fromOffset: Offset, endOffset: Offset) => void
+  /** Gets a sentence about a copy that may differ from its source, and goes on. The sentence may come again. */
+  readonly onSuspect: (text: string) => void
 }
 
 type PartitionProgress = Readonly<
@@ -164,15 +166,20 @@ export class Follower {
     let moved = { sum: -1, atMs: 0 }
     for (;;) {
       this.requireRunning()
-      const awaited = this.partitions.filter((each) => ends.has(partitionName(each)) && !failed.has(each.topic))
+      const awaited = [...this.#partitions.values()].filter(
+        (each) => ends.has(partitionName(each)) && !failed.has(each.topic),
+      )
       for (const each of awaited)
         if (each.stop) fail(each, `${partitionName(each)} cannot be copied: ${each.stop.reason}`)
-      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < goalOf(each))
+      // Without a cursor, nobody has checked that the copy is still a prefix of the source.
+      const isThere = (each: FollowedPartition) => each.cursor !== undefined && each.copiedOffset! >= goalOf(each)
+      const behind = awaited.filter((each) => !each.stop && !isThere(each))
       if (behind.length === 0) {
         wholeEnds = new Map(awaited.map((each) => [partitionName(each), goalOf(each)]))
         break
       }
       for (const each of behind) {
+        if ((each.copiedOffset ?? -1) >= goalOf(each)) continue
         if (!chases.has(each)) chases.set(each, new Chase(ends.get(partitionName(each))!))
         if (!chases.get(each)!.goesOn(each.copiedOffset ?? -1, goalOf(each))) fail(each, outrunText(each), 'outrun')
       }
@@ -353,10 +360,13 @@ export class Follower {
     return asked
   }
 
-  /** A long time in no loop counts as an absence, which only `resumeAt` checks. */
+  /**
+   * A partition that has left its loop is compared with its copy again. The source may have gone back to a snapshot of its
+   * volumes meanwhile, and then has other records in the same leader epoch. Or it may have removed tombstones.
+   */
   #release(each: FollowedPartition): void {
     this.#busy.delete(each)
-    if (each.of.isCompacted) each.cursor = undefined
+    each.cursor = undefined
   }
 
   #chunksOf(
@@ -372,8 +382,8 @@ export class Follower {
       const isReplaced = this.#options.source.leaderEpochOf(each) > each.leaderEpoch
       const errorCode = isReplaced ? ErrorCode.FENCED_LEADER_EPOCH : response.errorCode
       if (errorCode !== ErrorCode.NONE) {
-        if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) each.cursor = undefined
-        else this.#fail(each, new RequestRefusedError(`Fetch of ${partitionName(each)}`, errorCode))
+        if (errorCode !== ErrorCode.OFFSET_OUT_OF_RANGE)
+          this.#fail(each, new RequestRefusedError(`Fetch of ${partitionName(each)}`, errorCode))
         members.delete(each)
         this.#release(each)
         continue
@@ -383,6 +393,7 @@ export class Follower {
       if (each.stop !== undefined) this.#halt(each, each.stop)
       if (chunk === undefined) continue
       if (chunk.followsDeletion) this.#options.onSkipped?.(each, chunk.fromOffset, fetchOffset)
+      if (each.mayKeepDeletedKeys) this.#options.onSuspect(slowerThanTombstonesText(each))
       chunks.set(each, chunk)
       // A broker fills its response in the order of the request, so the others go first next time.
       members.delete(each)
@@ -422,6 +433,11 @@ export class Follower {
     each.stop = stop
     this.#options.onStopped(each, stop)
   }
+}
+
+function slowerThanTombstonesText(topicPartition: TopicPartition): string {
+  const cause = 'because its copy was behind for longer than delete.retention.ms'
+  return `Keys that were deleted meanwhile may be back in the copy of ${partitionName(topicPartition)}, ${cause}`
 }
 
 function outrunText(topicPartition: TopicPartition): string {

@@ -135,6 +135,7 @@ export class Mirror {
         this.#notices.once(
           `${partitionName(topicPartition)} has stopped. ${stop.reason}. ${adviceFor(topicPartition, stop)}`,
         ),
+      onSuspect: (text) => this.#notices.once(text),
       onSkipped: (topicPartition, fromOffset, endOffset) =>
         options.onNotice(
           `${partitionName(topicPartition)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`,

@@ -162,7 +162,9 @@ describe('a backup deletes nothing on a guess', () => {
       await (await open({ source: client, keepMs: 90 * 86_400_000 })).once()
     }
     await backUp()
-    expect((await backUp('--keep 1d')).stderr).toContain('keeps snapshots for 90d, so --keep 1d does not apply')
+    expect((await backUp('--keep 1d')).stderr).toContain(
+      'keeps snapshots for 90 days, so a --keep of 1 day does not apply',
+    )
     expect(files('*.json')).toHaveLength(4)
     await backUp('--keep 1d --shorten-keep')
     expect(files('*.json')).toHaveLength(4)
@@ -377,6 +379,7 @@ describe('a failing store', () => {
     const store = storeWith({ delete: (key) => (isRefusing ? Promise.reject(refusal) : real.delete(key)) })
     const job = await follow({ store, keepMs: 0 })
     await job.snapshots(3)
+    expect(notices.splice(0, 2).join()).toMatch(/keeps snapshots for 0 seconds.*a new one has begun$/)
     expect([notices, job.results.at(-1)!.expiryError, job.backup.problems.expiry]).toEqual([[], 'Access is denied', 1])
     isRefusing = false
     await job.snapshots()
@@ -444,7 +447,10 @@ describe('formats', () => {
     for (const topic of 'ab') await write(source, topic, 'old')
     expect(await old('backup', '--to', path, '-b', source.bootstrapServers)).toMatchObject({ exitCode: 0 })
     await write(source, 'a', 'new')
-    expect(await backUp('a --keep 0s')).toMatchObject({ code: 0, stderr: '' })
+    expect(await backUp('a --keep 0s')).toMatchObject({
+      code: 0,
+      stderr: 'This location keeps snapshots for 0 seconds from now on\n',
+    })
     expect(files('*.slice')).toHaveLength(3)
     const { target } = await restored()
     expect([await values(target, 'a'), await values(target, 'b')]).toEqual([['old', 'new'], ['old']])

@@ -1,5 +1,5 @@
 import { existsSync, globSync } from 'node:fs'
-import { cp, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, readFile, rm, utimes, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import {
@@ -180,7 +180,7 @@ test("--keep removes expired slices and deleted topics, and leaves the user's fi
   await deleteTopics(await clientOf(source), ['gone'])
   await backUp()
   await cut(source, 1)
-  await backUp('orders', '--keep', '0s')
+  await backUp('orders', '--keep', '0s', '--shorten-keep')
   expect([files('2*.json').length, files('*.slice').length]).toEqual([1, 2])
   expect(foreign.filter(existsSync)).toHaveLength(3)
   await restore()
@@ -208,7 +208,7 @@ test('a topic that older metadata lacks does not expire while its logs are set a
   await backUp(['newer'])
   await rm(metadataLog, { recursive: true })
   await cp(copy, metadataLog, { recursive: true })
-  expect(await backUp([], '--keep', '0s')).toMatchObject({
+  expect(await backUp([], '--keep', '0s', '--shorten-keep')).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('Topic newer is missing'),
   })
@@ -229,12 +229,16 @@ test('a topic that older metadata lacks does not expire while its logs are set a
 })
 
 test('a partition begins a new generation when the source has deleted or lost records', async () => {
-  const { source, target, backUp, restore } = await setUp()
+  const { source, target, path, backUp, restore } = await setUp()
   await write(source, 'a')
   await backUp()
   await source.reset() // keeps the topic's id
   for (const value of 'bc') await write(source, value)
-  expect((await backUp()).stderr).toContain('orders-0 is copied anew. The copy and the source have different records')
+  expect(await rookeryInProcess('backup', '--to', path, '-b', source.bootstrapServers)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^orders-0 is copied anew. .* different records.*\norders-0 has lost records/),
+  })
+  expect((await backUp('--accept-loss')).stderr).toBe('')
   for (const value of 'de') await write(source, value)
   await cut(source, 4)
   expect((await backUp()).stderr).toContain('orders-0 is copied anew. The source deleted offsets 2 to 3')
@@ -270,7 +274,7 @@ test('a compacted partition is copied anew when its slices have twice its size',
     async () => (await write(source, 'new')) && (await contents(source)).every(({ length }) => length < 99),
     'compaction',
   )
-  await backUp('--keep', '0s')
+  await backUp('--keep', '0s', '--shorten-keep')
   expect(files('*.slice')).toEqual([expect.stringMatching(/\/0\/1\/[^/]+$/)])
 })
 
@@ -319,4 +323,22 @@ test('startBroker({ restore }) opens a backup of format 1, however old its recor
   expect(await write(broker, 'new')).toMatchObject([{ offset: 3 }])
   await expect(startBroker({ restore: join(import.meta.dirname, 'none') })).rejects.toThrow('has no finished backup')
   await expect(startBroker({ restore: fixture, security: {} })).rejects.toThrow('restore cannot be used with')
+})
+
+test('a backup of 0.12 restores, with a warning for the compacted partition in which it met a gap', async () => {
+  await using folder = await temporaryFolder()
+  await cp(new URL('../../fixtures/backup-0.12', import.meta.url), folder.path, { recursive: true })
+  const storedAt = new Date('2027-01-04T10:01:09Z')
+  for (const file of globSync('**/*.{json,slice}', { cwd: folder.path }))
+    await utimes(join(folder.path, file), storedAt, storedAt)
+  await using target = await startBroker()
+  const { code, stdout } = await rookeryInProcess('restore', '--from', folder.path, '-b', target.bootstrapServers)
+  expect([code, stdout.match(/^Keys may be missing in \S+/gm)]).toEqual([0, ['Keys may be missing in prices-0']])
+  const valuesOf = async (topic: string) =>
+    (await target.records(topic, { isolationLevel: 'read_committed' })).map(({ valueText }) => valueText).join()
+  expect(await Promise.all(['orders', 'prices', 'emails.scheduled'].map(valuesOf))).toEqual([
+    'latte,tea',
+    '3,4,5',
+    'hello',
+  ])
 })

@@ -51,10 +51,10 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
     install: () =>
       together(
         replacing(SliceSink, 'flush', async () => new Map()),
-        replacing(RecordCopier, 'copy', async (copy, [topics, base, timeMs]) => {
+        replacing(RecordCopier, 'copy', async (copy, [topics, base, timeMs, options]) => {
           const partitions = topicPartitions.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
           const saved = topics.map(({ name, topicId }) => ({ name, topicId, timeMs, settings: {}, partitions }))
-          return { ...(await copy(topics, base, timeMs)), saved, failed: new Map() }
+          return { ...(await copy(topics, base, timeMs, options)), saved, failed: new Map() }
         }),
       ),
     property: /^a copy is complete/,

@@ -22,7 +22,9 @@ export function* expiredSlices(
     const versions = topics.get(slice.topicId)
     if (versions === undefined) return deleted.has(slice.topicId)
     if (!known.has(slice.topicId)) return false
-    return versions.every(({ partitions }) => {
+    return versions.every(({ partitions, losses }) => {
+      if (losses?.some((loss) => loss.partition === slice.partition && loss.generation === slice.generation))
+        return false
       const range = partitions[slice.partition]
       if (range === undefined) return false
       if (slice.generation !== range.generation) return slice.generation < range.generation

@@ -13,6 +13,7 @@
  * - A slice begins where an earlier one of its generation ended. A partition that cannot go on like that begins a new generation.
  * - A snapshot is written after all slices that it needs. A restore may use later slices too.
  * - A snapshot includes those before it. A topic leaves only through `deletedTopics`.
+ * - A generation that a snapshot names as a loss does not expire.
  * - Only objects with such names, under the source's cluster id, are ever deleted.
  */
 export { footerBytes, maxSliceBytes, sliceKey } from '../../../storage/tiered/slices/index.ts'
@@ -33,12 +34,13 @@ export {
   snapshotNameOf,
 } from './names.ts'
 export { batchesOfSlice, footerOf, lastBatchRangeOf } from './slice-file.ts'
-export { type Slice, SliceSet } from './slice-table.ts'
+export { partitionIdOf, type Slice, SliceSet } from './slice-table.ts'
 export {
   clusterParts,
   decodeSnapshot,
   encodeFormatMarker,
   encodeSnapshot,
+  type Loss,
   type PartitionRange,
   type Snapshot,
   type SnapshotTopic,

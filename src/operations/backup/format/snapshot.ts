@@ -67,6 +67,15 @@ export interface SnapshotTopic {
   /** Compaction has taken no key from `partitions`. Releases up to 0.12 did not see to that, and lack this field. */
   readonly hasAllKeys?: boolean
   readonly partitions: readonly PartitionRange[]
+  /** Sorted by generation within a partition. Missing if there are none. */
+  readonly losses?: readonly Loss[]
+}
+
+/** A generation with records that the cluster has lost. It does not expire. `lost-records.ts` has the rules. */
+export interface Loss extends PartitionRange {
+  readonly partition: number
+  /** A restore to this time takes this generation, even if all snapshots from before the loss have expired. */
+  readonly untilMs: number
 }
 
 /** The slices of `generation` cover these offsets without a hole. `endOffset` is exclusive. */
