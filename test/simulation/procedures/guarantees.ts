@@ -33,20 +33,19 @@ export const guarantees = {
     title: '[A restore to a time](../backup-and-move.md#undo-a-mistake)',
     records: {
       mayLose:
-        'records written after that time. In the topics that the restore names, it may lose all records since the last snapshot before that time',
+        'records written after that time. In a topic that the restore names, the loss may begin at the last snapshot before that time',
     },
     groups: {
-      mayRepeat:
-        'their work since that snapshot, and all their work in a topic that was created again after that snapshot',
+      mayRepeat: 'their work since that snapshot. In a topic that was created again since then, they start over',
     },
     jobs: {
-      mayLose: 'jobs in the same cases as records',
-      mayRepeat: 'jobs in the same cases in which groups repeat work',
+      mayLose: 'the jobs in those records',
+      mayRepeat: 'jobs as groups repeat work',
     },
     schedules: {
       mayLose:
-        'jobs added in the period in which records may be lost, and jobs delivered from the start of that period up to that time',
-      mayRepeat: 'jobs in the same cases in which groups repeat work',
+        'jobs that were added in those records. If the loss begins at the snapshot, the jobs delivered between it and that time may go too',
+      mayRepeat: 'jobs as groups repeat work',
     },
   },
   move: { title: '[A planned move](../backup-and-move.md#a-planned-move)', ...keepsAll },
