@@ -149,6 +149,10 @@ test('a mirror and every restore are a prefix of the source under random faults'
   await expectSeedsPass(['copies'], { seeds: 1, least: { faults: 1, kills: 1, batches: 1, markers: 1, restores: 1 } })
 })
 
+test('after a backup, mirror, refill or repair that reports success, nothing is missing', { timeout }, async () => {
+  await expectSeedsPass(['disasters'], { seeds: seriesLength(3, 100), least: { kept: 1, interruptions: 1 } })
+})
+
 test('a restore gives back whatever a job reported, or verify and the metrics say why not', {
   timeout,
   tags: 'long',

@@ -1,9 +1,10 @@
 /** Copies of compacted topics that are written, and cleaned, while they are copied. */
 import { expect, test } from 'vitest'
-import { copyOnce, forcePromotion, Mirror } from '../../../src/operations/mirror/index.ts'
+import { copyOnce } from '../../../src/operations/mirror/index.ts'
 import { judgeCopy } from '../checkers/copy-judge.ts'
 import type { Site } from '../copies/site.ts'
-import { type Hardships, onStage, type Stage } from './stage.ts'
+import { forceIn, withMirror } from './mirrors.ts'
+import { onStage, type Stage } from './stage.ts'
 import { type Topic, Writer } from './writer.ts'
 
 const slow = { delayMs: 60 }
@@ -25,21 +26,6 @@ async function startWriting(stage: Stage, topics: readonly Topic[], maxPauseMs: 
   return { writer, expectAll }
 }
 
-function mirror<T>(
-  stage: Stage,
-  site: Site,
-  hardships: Hardships,
-  work: (...args: Parameters<typeof copyOnce>) => Promise<T>,
-) {
-  return stage.command('mirror', hardships, async ({ platform, say }) => {
-    const clusters = { source: await stage.connect(platform), target: await stage.connect(platform, site) }
-    return await work(await Mirror.open({ ...clusters, topics: [], onNotice: say }), clusters)
-  })
-}
-
-const force = (stage: Stage, site: Site) =>
-  stage.command('promote --force', {}, async ({ platform }) => forcePromotion(await stage.connect(platform, site), []))
-
 test('a backup has every key and every job, although compaction is ahead of it', () =>
   onStage(async (stage) => {
     const { expectAll } = await startWriting(stage, ['table', 'reminders'], 400)
@@ -49,11 +35,20 @@ test('a backup has every key and every job, although compaction is ahead of it',
     await expectAll(target)
   }))
 
+test('a restore to a time within a snapshot names a topic whose keys were compacted away during it', () =>
+  onStage(async (stage) => {
+    const { writer } = await startWriting(stage, ['table'], 400)
+    const { timeMs } = (await stage.backUp(slow)).result!
+    await writer.stop()
+    const { lines } = await stage.restore(await stage.startTarget(), {}, { untilMs: timeMs + 1 })
+    expect(lines).toEqual([expect.stringMatching(/^Topic table was compacted before the backup copied it/)])
+  }))
+
 test('mirror copy has every key and every job, although compaction is ahead of it', () =>
   onStage(async (stage) => {
     const { expectAll } = await startWriting(stage, ['table', 'reminders'], 400)
     const target = await stage.startTarget()
-    expect((await mirror(stage, target, slow, copyOnce)).result?.unfinishedTopics).toEqual([])
+    expect((await withMirror(stage, target, slow, copyOnce)).result?.unfinishedTopics).toEqual([])
     await expectAll(target)
   }))
 
@@ -67,10 +62,10 @@ test('a topic that is written faster than it is copied is named, and holds up no
       failedTopics: [{ name: 'table', reason: expect.stringMatching(/^table-\d is written and compacted faster/) }],
     })
     const target = await stage.startTarget()
-    const { result } = await mirror(stage, target, slower, copyOnce)
+    const { result } = await withMirror(stage, target, slower, copyOnce)
     expect(result).toMatchObject({ topics: [{ name: 'plain' }], unfinishedTopics: ['table'] })
     await writer.stop()
-    expect((await mirror(stage, target, {}, copyOnce)).result).toMatchObject({ topics: [{ name: 'table' }] })
+    expect((await withMirror(stage, target, {}, copyOnce)).result).toMatchObject({ topics: [{ name: 'table' }] })
     await expectAll(target)
   }))
 
@@ -89,11 +84,11 @@ test.for([
       await writer.fill('table', {}, 2)
       await stage.pass(1000)
       const target = await stage.startTarget()
-      await mirror(stage, target, slow, async (job) => {
+      await withMirror(stage, target, slow, async (job) => {
         void job.run()
         await stage.until(() => job.follower.partitions.every(({ copiedOffset = 0 }) => copiedOffset > 0))
         if (moment === 'after the end') await stage.pass(15_000)
       })
-      expect((await force(stage, target)).result).toMatchObject({ topics: [{ name: 'table' }], leftOut: warnings })
+      expect((await forceIn(stage, target)).result).toMatchObject({ topics: [{ name: 'table' }], leftOut: warnings })
     }),
 )

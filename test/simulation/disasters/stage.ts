@@ -9,9 +9,10 @@ import { PropertyViolation } from '../checkers/checker.ts'
 import { readServed, type Said, type Served } from '../checkers/copy-judge.ts'
 import { faultyStore, type Objects } from '../copies/faulty-store.ts'
 import { Site } from '../copies/site.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 import { History } from '../node/history.ts'
 import { sleep } from '../node/world.ts'
-import { createSimulation, type Simulation } from '../platform/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 import type { SeedOptions } from '../presets.ts'
 
 // A simulation cannot wait for an import.
@@ -64,6 +65,8 @@ export class Stage {
   readonly source: Site
   readonly objects: Objects = new Map()
   readonly uploads: Objects = new Map()
+  /** So many of the source's next listings of `uploads` are empty. */
+  emptyUploadListings = 0
   readonly story: string[] = []
   /** A directory takes the times of its objects from the command's machine. A bucket has a clock of its own. */
   storeKind: 'bucket' | 'directory' = 'bucket'
@@ -117,6 +120,20 @@ export class Stage {
     await this.until(() => server!.isUp)
   }
 
+  /** Stops the source in order, lets `change` work on its disk, and starts it again. */
+  async restartSource(change: (disk: SimulatedHost['disk']) => unknown): Promise<void> {
+    const [server] = this.source.servers
+    await server!.stop()
+    await change(server!.host.disk)
+    await this.start(this.source)
+  }
+
+  /** As a replaced disk does to a partition with one replica. */
+  losePartition(name: string): Promise<void> {
+    this.tell(`the source loses ${name}`)
+    return this.restartSource((disk) => disk.loseFile(`${logDirectory}/${name}`))
+  }
+
   async startTarget(): Promise<Site> {
     const site = this.#newSite('abcdefghij'[this.#siteCount++]!, [])
     await this.start(site)
@@ -126,7 +143,11 @@ export class Stage {
   #newSite(letter: string, settings: readonly string[]): Site {
     return new Site(this.simulation, this.#history, letter, 1, settings, {
       loggerOf: (name) => this.#options.createLogger?.(name, this.observer.clock),
-      storeOf: (platform) => faultyStore(this.uploads, platform, () => false),
+      storeOf: (platform) => {
+        const store = faultyStore(this.uploads, platform, () => false)
+        const isEmpty = (prefix: string) => /\/\d+\/\d+\/$/.test(prefix) && this.emptyUploadListings-- > 0
+        return { ...store, list: async (prefix, options) => (isEmpty(prefix) ? [] : store.list(prefix, options)) }
+      },
     })
   }
 
@@ -186,6 +207,7 @@ export class Stage {
       if (onSnapshot !== undefined) return void (await backup.follow(1500, onSnapshot))
       const result = await backup.once()
       for (const { name, reason } of result.failedTopics) say(`Topic ${name} was not backed up. ${reason}`)
+      for (const { name, reason } of result.lostPartitions) say(`${name} has lost records in the cluster. ${reason}`)
       return result
     })
   }

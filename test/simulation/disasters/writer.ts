@@ -103,27 +103,36 @@ export class Writer {
   }
 
   async transact(topic: Topic, commits: boolean): Promise<void> {
-    const stage = this.#stage
-    const coordinator = await this.#cluster.coordinatorOf(topic, 'transaction')
-    const request = { transactionalId: topic, transactionTimeoutMs: 60_000 }
-    const { errorCode, producerId, producerEpoch } = await coordinator.callVersion(apis.InitProducerId, 5, request)
-    expectNoError('InitProducerId', errorCode)
-    const producer = { producerId, producerEpoch }
-    const own: TimedWrite[] = []
-    const first = stage.random.int(keyCount - 1)
-    for (const key of [first, first + 1])
-      own.push(await this.#produce(topic, { key }, { ...producer, baseSequence: 0, transactional: true }))
-    await stage.pass(stage.random.int(200))
-    if (commits) this.#settle(own, 'unknown')
-    const ended = await coordinator.callVersion(apis.EndTxn, 5, {
-      transactionalId: topic,
-      ...producer,
-      committed: commits,
+    const first = this.#stage.random.int(keyCount - 1)
+    const end = await this.begin(topic, topic, [first, first + 1])
+    await this.#stage.pass(this.#stage.random.int(200))
+    await end(commits)
+  }
+
+  /** Writes the keys, each to another partition. The result ends the transaction. */
+  async begin(
+    topic: Topic,
+    transactionalId: string,
+    keys: readonly number[],
+  ): Promise<(commits: boolean) => Promise<void>> {
+    const cluster = this.#cluster
+    const { coordinator, producer } = await cluster.retrying(async () => {
+      const broker = await cluster.coordinatorOf(transactionalId, 'transaction')
+      const request = { transactionalId, transactionTimeoutMs: 60_000 }
+      const { errorCode, producerId, producerEpoch } = await broker.callVersion(apis.InitProducerId, 5, request)
+      expectNoError('InitProducerId', errorCode)
+      return { coordinator: broker, producer: { transactionalId, producerId, producerEpoch } }
     })
-    expectNoError('EndTxn', ended.errorCode)
-    // The markers follow the answer.
-    await stage.pass(50)
-    if (commits) this.#settle(own, 'committed')
+    const own: TimedWrite[] = []
+    for (const key of keys)
+      own.push(await this.#produce(topic, { key }, { ...producer, baseSequence: 0, transactional: true }))
+    return async (committed) => {
+      if (committed) this.#settle(own, 'unknown')
+      expectNoError('EndTxn', (await coordinator.callVersion(apis.EndTxn, 5, { ...producer, committed })).errorCode)
+      // The markers follow the answer.
+      await this.#stage.pass(50)
+      if (committed) this.#settle(own, 'committed')
+    }
   }
 
   /** The offsets below which retention has deleted the records, by `partitionName`. */
@@ -142,7 +151,11 @@ export class Writer {
     for (const write of writes) Object.assign(write, { outcome, ackMs: this.#stage.nowMs })
   }
 
-  async #produce(topic: Topic, choices: Choices, producer?: Omit<BatchOptions, 'records'>): Promise<TimedWrite> {
+  async #produce(
+    topic: Topic,
+    choices: Choices,
+    producer?: Omit<BatchOptions, 'records'> & { transactionalId: string },
+  ): Promise<TimedWrite> {
     const stage = this.#stage
     const { kind } = topics[topic]
     const {
@@ -166,7 +179,7 @@ export class Writer {
       ...producer,
     })
     const topicData = [{ name: topic, partitionData: [{ index: write.partition, records }] }]
-    const request = { transactionalId: producer ? topic : null, acks: -1, timeoutMs: 2000, topicData }
+    const request = { transactionalId: producer?.transactionalId ?? null, acks: -1, timeoutMs: 2000, topicData }
     const leader = await this.#cluster.retrying(() => this.#cluster.leaderOf(topic, write.partition))
     const { errorCode, baseOffset } = (await leader.callVersion(apis.Produce, 12, request)).responses[0]!
       .partitionResponses[0]!

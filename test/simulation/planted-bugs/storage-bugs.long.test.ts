@@ -5,6 +5,8 @@ import { runBadDisks } from '../bad-disks/run.ts'
 import { runBackups } from '../copies/backup-run.ts'
 import { backupBugs, copyBugs } from '../copies/bugs.ts'
 import { runCopies } from '../copies/run.ts'
+import { disasterBugs } from '../disasters/bugs.ts'
+import { runDisaster } from '../disasters/run.ts'
 import { expectCaught, timeout } from '../series.ts'
 import { tieredBugs } from '../tiered/bugs.ts'
 import { runTiered } from '../tiered/run.ts'
@@ -26,6 +28,10 @@ describe('the simulations with an object store find the bug when', { timeout }, 
 
   test.for(Object.entries(copyBugs))('%s', async ([, bug]) => {
     await expectCaught(bug, 20, runCopies)
+  })
+
+  test.for(Object.entries(disasterBugs))('%s', async ([, bug]) => {
+    await expectCaught(bug, bug.seedCount ?? 300, (seed) => runDisaster({ seed }))
   })
 
   test.for(Object.entries(backupBugs))('%s', async ([, bug]) => {
