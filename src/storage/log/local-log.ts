@@ -494,7 +494,11 @@ export class LocalLog implements PartitionLog {
     const steps = {
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
       roll: () => this.rollDurably(),
-      remove: (offset: Offset) => this.#remover.removeExpired(offset, this.#config.fileDeleteDelayMs),
+      remove: async (offset: Offset) => {
+        // The disk must be freed even if the snapshot doesn't fit yet.
+        if (!this.isOnline) await this.#keepProducersBelow(offset).catch((error: unknown) => this.#health.fail(error))
+        await this.#remover.removeExpired(offset, this.#config.fileDeleteDelayMs)
+      },
       areSettingsSame: () => this.#config === config,
       onMovingStart,
     }
@@ -609,8 +613,12 @@ export class LocalLog implements PartitionLog {
    * the producers of that segment, and the next load would take their retries for new batches. Throws `StorageError`.
    */
   async keepProducers(): Promise<void> {
-    if (this.isOnline || !this.isReadable || !this.#store.lacksSnapshot) return
-    await this.exclusive((store) => store.storeLastSnapshot(this.logEndOffset, () => this.#logState.snapshot()), true)
+    if (this.isReadable) await this.exclusive(() => this.#keepProducersBelow(this.segments[0]?.baseOffset ?? 0), true)
+  }
+
+  async #keepProducersBelow(offset: Offset): Promise<void> {
+    if (this.isOnline || !this.#store.lacksSnapshotFrom(offset)) return
+    await this.#store.storeLastSnapshot(this.logEndOffset, () => this.#logState.snapshot())
   }
 
   // The end

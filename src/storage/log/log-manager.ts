@@ -498,11 +498,10 @@ export class DirectoryLogManager implements LogManager {
     await directory.remover.removeNow()
     this.#listener?.onStillFull?.()
     for (const [, { log, isConfigured }] of directory.replicas.allOpened()) {
-      // Retention must free the disk even if the snapshot doesn't fit yet.
-      await log.keepProducers().catch(() => {})
       if (isConfigured) await enforceRetention(log, trustedNow(this.#environment.platform.clock))
       // The roll of the next log needs space for its indexes.
       await directory.remover.removeNow()
+      // If the snapshot doesn't fit yet, `reopen` stores it.
       await log.keepProducers().catch(() => {})
     }
   }

@@ -24,9 +24,9 @@ export class StrayLogAccess {
     const strays = ((await files.list(directory)) ?? []).filter(
       ({ name, kind }) => kind === 'directory' && isStrayName(name),
     )
-    // A repair that is under way removes its own copy.
+    // A repair that is under way removes its own copy. A torn tail is no reason for a warning.
     const cuts = (await listCutCopies(files, directory)).filter(
-      ({ kind, cause }) => kind === 'records' && cause !== 'damaged',
+      ({ kind, cause }) => kind === 'records' && cause !== 'damaged' && cause !== 'torn',
     )
     return strays.length + cuts.length
   }

@@ -11,7 +11,7 @@ import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
 import type { JournaledPartition } from '../journal/replay.ts'
 import { parsePartitionName } from '../own-files.ts'
-import { segmentFileName } from '../segments/partition-files.ts'
+import { hasRecords, PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 import type { ReadBuffers } from '../segments/read-buffers.ts'
 import { resultsOf, TransactionScan } from './cut-transactions.ts'
 import {
@@ -88,17 +88,19 @@ export async function planPartition(planned: PlannedDirectory, partition: string
   const offsets = knownOffsetsOf(known, partition, storedId)
   const { recoveryPoint } = offsets
   const marks = known.marks.get(partition) ?? {}
-  if (storedId === undefined) {
-    const cause = 'its partition.metadata is missing or damaged'
-    const topicId = topicIds?.get(parsePartitionName(partition)?.topic ?? '')
-    if (topicId !== undefined) return [{ partition, action: 'identify', topicId, cause }]
-    const wasSynced = recoveryPoint > 0 || marks.awaitsRepair || marks.topicId !== undefined
-    return wasSynced || marks.doubt === 'damaged' ? [{ partition, action: 'none', cause }] : []
+  const topicId = storedId ?? topicIds?.get(parsePartitionName(partition)?.topic ?? '')
+  const withoutId = { partition, cause: 'its partition.metadata is missing or damaged' }
+  if (topicId === undefined) {
+    // A start refuses such a log, or sets it aside.
+    const { segments } = await PartitionFiles.list(files, directory)
+    const hadRecords = recoveryPoint > 0 || marks.awaitsRepair || (await hasRecords(files, directory, segments))
+    return hadRecords || marks.doubt === 'damaged' ? [{ ...withoutId, action: 'none' }] : []
   }
-  const ranges = journaled.find(({ name, topicId }) => name === partition && topicId === storedId)?.ranges ?? []
+  const ranges = journaled.find((each) => each.name === partition && each.topicId === topicId)?.ranges ?? []
   const { listed, segments, spoiledSwaps } = await planFolder(files, buffers, directory, ranges)
   const log = await readInspectedLog(files, directory, listed, offsets)
   const repairs = syncedBelow(log) > 0 || marks.awaitsRepair ? planMissingSegments(partition, log, acceptsLoss) : []
+  if (storedId === undefined) repairs.unshift({ ...withoutId, action: 'identify', topicId })
   if (spoiledSwaps.length > 0)
     repairs.unshift({
       partition,
@@ -164,9 +166,12 @@ async function planSegments(
               cause: `${name} has a wrong leader epoch at byte ${wrong.position}`,
             },
       )
+    }
+    // One node goes on after a wrong epoch, so that is no reason to cut.
+    if (found.fault === epochFault) {
       const checkedBytes = found.position
       const visitRest = (view: BatchView, position: number) => (position < checkedBytes ? undefined : visit(view))
-      found = await use((file) => checkSegment({ ...check, file, epochs, visit: visitRest }))
+      found = await use((file) => checkSegment({ ...check, file, epochs: undefined, visit: visitRest }))
     }
     // Every start judges a marked segment as a cluster does, and would refuse the log as long as the loss shows.
     const isMarked = baseOffset === marks.damagedSegment && !acceptsLoss

@@ -341,10 +341,10 @@ export class SegmentStore {
     return this.#lostSnapshots.includes(offset)
   }
 
-  /** True if a roll's snapshot is lost or not written yet, and no later one is stored. */
-  get lacksSnapshot(): boolean {
-    const lastRoll = Math.max(this.#lostSnapshots.at(-1) ?? -1, this.#rolled.at(-1)?.snapshotOffset ?? -1)
-    return lastRoll > this.#snapshotOffset && lastRoll <= (this.#active?.baseOffset ?? -1)
+  /** True if a log that began at `offset` would have no usable snapshot, because that of a roll is lost or not written yet. */
+  lacksSnapshotFrom(offset: Offset): boolean {
+    const unstored = [...this.#lostSnapshots, ...this.#rolled.map(({ snapshotOffset }) => snapshotOffset)]
+    return this.#snapshotOffset < offset && unstored.includes(offset)
   }
 
   /** Stores the producer state at the log end, on a full disk where `sync` may have stopped halfway. Durable when it resolves. */

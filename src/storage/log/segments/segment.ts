@@ -246,8 +246,8 @@ export class Segment {
   async storeAborted(previous: Segment = this): Promise<void> {
     const { bytes } = this.aborted
     const isStored = previous.#storedAborted?.equals(bytes)
-    this.#storedAborted = bytes
     if (!isStored) await writeAborted(this.#files, this.#stem, bytes)
+    this.#storedAborted = bytes
   }
 
   /** Writes the `.txnindex` file again if it has changed since it was stored. Returns true if it had. */

@@ -1,7 +1,9 @@
 /** Files that go while a directory is offline for lack of room: by retention, or by an operator's hand. */
 import { describe, expect, test } from 'vitest'
 import { FileError } from '../../../../../src/foundation/platform/index.ts'
+import { buildControlBatch } from '../../../../../src/foundation/protocol/index.ts'
 import { StorageError } from '../../../../../src/storage/log/index.ts'
+import { LocalLog } from '../../../../../src/storage/log/local-log.ts'
 import { filledStage, fiveBatches, lose } from '../integrity/repair-stage.ts'
 import { appended, batchOf, directory, idempotent, inCluster, topicConfig } from '../support.ts'
 import { DiskStage, oldId } from './stage.ts'
@@ -78,3 +80,19 @@ test.each(['at once', 'only after retention'])(
     expect(appended(await stage.open(oldId, keys), once())).toMatchObject({ duplicate: true, baseOffset: 0 })
   },
 )
+
+test('a transaction index that a full disk refused is written at the next try', async () => {
+  const stage = await DiskStage.start()
+  const keys = { 'internal.segment.bytes': 300, 'retention.ms': -1 }
+  const log = await stage.open(oldId, keys)
+  const abort = { type: 'abort', producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 1 } as const
+  const aborted = batchOf(1, 'aborted', { ...idempotent(7, 0, 0), transactional: true })
+  const large = () => batchOf(1, 'v'.repeat(220))
+  for (const batch of [large(), aborted, buildControlBatch(abort), large()])
+    appended(log, batch, { origin: 'coordinator' })
+  stage.disk.failNext({ operation: 'write', code: 'ENOSPC', path: /txnindex/ })
+  await expect(stage.run(log.flush())).rejects.toThrow('Disk full')
+  if (!(log instanceof LocalLog)) throw new Error('The test needs the segments')
+  await stage.run(log.segments[1]!.storeAborted())
+  expect(stage.filesWith(/txnindex$/)).toHaveLength(1)
+})

@@ -3,7 +3,7 @@ import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
 import { buildControlBatch } from '../../../../../src/foundation/protocol/index.ts'
 import type { PartitionLog } from '../../../../../src/storage/log/index.ts'
 import { DiskStage, oldId } from '../directory/stage.ts'
-import { appended, batchOf, idempotent, type Keys } from '../support.ts'
+import { appended, batchOf, directory, idempotent, type Keys } from '../support.ts'
 import { readCommitted } from '../transaction-support.ts'
 import { fileOf, kill, lose, plan, repair } from './repair-stage.ts'
 
@@ -60,6 +60,7 @@ test('a replica appends a cut marker only when it leads, and remembers it until 
   const stage = await stoppedAfter([data('first'), plain(), marker('abort')], 'stop')
   stage.disk.flipBit(fileOf(0), data('first').length + 65)
   await repair(stage)
+  expect(`${stage.bytesOf(`${directory}/replica-marks-checkpoint`)}`).toMatch(/^orders 0 .*ending=7@0@abort$/m)
   await stage.start()
   expect((await stage.open(oldId)).logEndOffset).toBe(1)
   await stage.run(stage.logs.close())

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { replaceFile } from '../../../../../src/foundation/platform/index.ts'
+import { planRepair } from '../../../../../src/storage/log/index.ts'
 import { DiskStage, oldId } from '../directory/stage.ts'
 import { appended, batchOf, directory, inCluster } from '../support.ts'
 import { batchBytes, fileOf, filledStage, fiveBatches, keptBytes, kill, plan, repair } from './repair-stage.ts'
@@ -23,6 +24,15 @@ describe('a repair that removes the recovery points', () => {
     expect([await countAfterStart(stage), keptBytes(stage)]).toEqual([base + 1, cut.cutBytes])
   })
 
+  test('cuts nothing for a wrong leader epoch, which one node tolerates', async () => {
+    const [stage] = await filledStage()
+    await stage.run(stage.logs.close())
+    stage.disk.flipBit(recoveryPoints, 8)
+    stage.disk.flipBit(fileOf(5), batchBytes + 15)
+    expect(await repair(stage)).toEqual([])
+    expect(await countAfterStart(stage)).toBe(18)
+  })
+
   test('names the damage of a partition that it was not asked to repair, and leaves it', async () => {
     const [stage] = await filledStage()
     await stage.write(await stage.open(oldId, fiveBatches, 'other'), 8)
@@ -33,6 +43,16 @@ describe('a repair that removes the recovery points', () => {
     await repair(stage)
     expect(keptBytes(stage)).toBe(0)
   })
+})
+
+test('a plan that gives a log its topic id names its damage too', async () => {
+  const [stage] = await filledStage()
+  await stage.run(stage.logs.close())
+  stage.disk.loseFile(`${directory}/orders-0/partition.metadata`)
+  stage.disk.flipBit(fileOf(15), 70)
+  const choices = { topicIds: new Map([['orders', oldId]]) }
+  const { partitions } = await stage.run(planRepair(stage.host.platform.files, directory, ['orders-0'], choices))
+  expect(partitions).toMatchObject([{ action: 'identify' }, { action: 'cut', end: { endOffset: 15 } }])
 })
 
 test('a plan names the torn tail that the next start cuts', async () => {
