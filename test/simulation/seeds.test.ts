@@ -4,7 +4,7 @@ import { scaled } from '../support/scale.ts'
 import { seriesLength } from '../support/seeds.ts'
 import { runSeedTwice } from './presets.ts'
 import { expectSeedsPass, timeout } from './series.ts'
-import { staleNames } from './swarm/draw.ts'
+import { lateNames, staleNames } from './swarm/draw.ts'
 
 /** `npm run test:crashes` raises these. */
 const nodeSeeds = scaled(seriesLength(4, 8), 'ROOKERY_NODE_SEEDS')
@@ -118,6 +118,14 @@ test('memory and disk agree after a directory has failed among deletions, trims 
   const only = ['tiny-limits', 'directory-full', 'directory-no-descriptors']
   const least = { reopens: 2, tenantTopics: 12, tenantTrims: 3, tenantMoves: 3 }
   await expectSeedsPass(['swarm'], { seeds: 3, only, least })
+})
+
+test('the swarm keeps records through removed files, and commits with slow voters', { timeout }, async () => {
+  await expectSeedsPass(['swarm'], {
+    seeds: 2,
+    only: lateNames,
+    least: { removedFolders: 1, removedCheckpoints: 1, lostPartitions: 1 },
+  })
 })
 
 test('the swarm keeps records when the wrong voters are removed', { tags: 'long', timeout }, async () => {

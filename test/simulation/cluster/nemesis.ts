@@ -189,7 +189,7 @@ export class ClusterNemesis {
         if (random.float() < 0.5) server.end(false)
         // It comes back by itself: the logs look for room, and a node that ended is started by its service manager.
         await this.#downFor(server)
-        await this.#until(() => server.isUp)
+        await this.until(() => server.isUp)
         await sleep(this.world.timers, roomCheckMs)
         server.isExcused = false
         break
@@ -260,7 +260,7 @@ export class ClusterNemesis {
       disturbance = this.pass(500, 5000).then(() => this.setIsolated(other!, false))
     }
     await Promise.all([disturbance, this.#downFor(server)])
-    await this.#until(() => watch.knowsOfWipe(server.host.name), Number.POSITIVE_INFINITY)
+    await this.until(() => watch.knowsOfWipe(server.host.name), Number.POSITIVE_INFINITY)
     operator.giveVote(server)
   }
 
@@ -339,7 +339,7 @@ export class ClusterNemesis {
       watch.isWhole &&
       this.operator.isSettledBut(server) &&
       watch.isSpare(server.host.name)
-    await this.#until(isReady)
+    await this.until(isReady)
     return isReady()
   }
 
@@ -360,10 +360,11 @@ export class ClusterNemesis {
   }
 
   untilWhole(mostMs = longestRecoveryMs): Promise<void> {
-    return this.#until(() => this.world.watch.isWhole, mostMs)
+    return this.until(() => this.world.watch.isWhole, mostMs)
   }
 
-  async #until(isDone: () => boolean, mostMs = longestRecoveryMs): Promise<void> {
+  /** Waits for a condition, but gives up after `mostMs`. */
+  async until(isDone: () => boolean, mostMs = longestRecoveryMs): Promise<void> {
     const { simulation, history, timers } = this.world
     const endMs = simulation.nowMs + mostMs
     while (!isDone() && history.violation === undefined && simulation.nowMs < endMs) await sleep(timers, lookMs)

@@ -26,6 +26,11 @@ export class QuorumWatch {
   /** Rises when a controller starts with a new directory id. */
   directoryCount = 0
 
+  /** The highest commit index that any leader has had. */
+  get committedIndex(): number {
+    return this.#committed
+  }
+
   /** The log of a node was opened. */
   onRaft(node: string, raft: Raft, directoryId: Uuid): void {
     const { lastIndex, membership } = raft.state

@@ -133,6 +133,11 @@ export class ClusterWatch {
     this.#wiped.set(node, this.#brokerEpochOf(node))
   }
 
+  /** Every replica of the partition has lost its records, while none of them serves. */
+  onGivenUp({ topic, partition }: TopicPartition): void {
+    this.#knownOf(`${this.#newest?.topics.byName(topic)?.topicId}/${partition}`).committed = 0
+  }
+
   onDamaged(node: string): void {
     this.#damaged = node
   }

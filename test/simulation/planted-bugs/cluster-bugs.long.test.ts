@@ -12,7 +12,7 @@ import { expectCaught, timeout } from '../series.ts'
 import { shareBugs } from '../share/bugs.ts'
 import { runQueue } from '../share/run.ts'
 import { swarmBugs } from '../swarm/bugs.ts'
-import { seedsWith, staleNames } from '../swarm/draw.ts'
+import { lateNames, seedsWith, staleNames } from '../swarm/draw.ts'
 import { runSwarm } from '../swarm/run.ts'
 import { slipBugs } from '../swarm/slips/bugs.ts'
 
@@ -53,6 +53,7 @@ describe.each([
       'capped-disks',
       'switching-logs',
       ...staleNames,
+      ...lateNames,
       ...(bug.needs.includes('rescue') ? [] : ['rescue']),
     ]
     await expectCaught(bug, 400, () => runSwarm({ seed: seeds.next().value, without }))

@@ -96,10 +96,24 @@ const staleFeatures = {
 /** Each gets a round of its own, after the other rounds. */
 const longFaults = { 'long-cut': 0.45, 'long-pause': 0.25, 'late-metadata': 0.4 } as const
 
+/**
+ * The last rounds of `lateShare` of the seeds. The label of their draw was chosen so that the seeds which the planted bugs
+ * start from have none of them.
+ */
+const lateShare = 0.3
+const lateLabel = 'hardships 48'
+const lateFaults = {
+  'removed-checkpoints': 0.35,
+  'removed-folder': 0.55,
+  'slow-voters': 0.35,
+  'removed-replicas': 0.15,
+} as const
+
+export const lateNames = Object.keys(lateFaults)
 export const staleNames = Object.keys({ ...staleFeatures, ...longFaults })
 
 export type Feature = keyof typeof features | keyof typeof staleFeatures
-type Fault = keyof typeof faults | keyof typeof longFaults
+type Fault = keyof typeof faults | keyof typeof longFaults | keyof typeof lateFaults
 export type Name = Feature | Fault
 
 /** A name of the second list is dropped from a seed that has one of the first. */
@@ -133,6 +147,11 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   [/^queues$/, /^newcomers$/],
   // Slips, rescues and damage expect one log directory. The tenants would be refused as a flood, and have topics with one replica.
   [/^(slip-.*|rescue|.*file.*|metadata-bit|rollback|small-heap|lasting.*)$/, /^directory-/],
+  // ZooKeeper's controller takes no reports of replicas. Removals expect one log directory.
+  [/^zookeeper$/, /^(removed-.*|slow-voters)$/],
+  [/^directory-/, /^removed-/],
+  // A last act expects several copies of every topic. A new topic would be refused as a flood.
+  [/^(slip-(all-nodes|metadata)|rescue|small-heap)$/, /^removed-replicas$/],
 ]
 
 export interface Choice {
@@ -146,14 +165,15 @@ export interface Choice {
 
 export const names = {
   features: Object.keys({ ...features, ...staleFeatures }) as Feature[],
-  faults: Object.keys({ ...faults, ...longFaults }) as Fault[],
+  faults: Object.keys({ ...faults, ...longFaults, ...lateFaults }) as Fault[],
 }
 
-const shares: Record<Name, number> = { ...features, ...faults, ...staleFeatures, ...longFaults }
+const shares: Record<Name, number> = { ...features, ...faults, ...staleFeatures, ...longFaults, ...lateFaults }
 
 /** Each name has its own random numbers, so leaving one out changes no other. */
 function isDrawn(seed: number, name: Name, attempt: number): boolean {
   if (staleNames.includes(name) && !new Prng(seed, 'stale').chance(staleShare)) return false
+  if (name in lateFaults && !new Prng(seed, lateLabel).chance(lateShare)) return false
   return new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
 }
 
@@ -183,7 +203,7 @@ export function drawRounds(seed: number, drawn: readonly Fault[]): Fault[] {
   const random = new Prng(seed, 'rounds')
   const short = drawn.filter((name) => name in faults)
   const rounds = Array.from({ length: short.length && random.pick([1, 2, 2, 3]) }, () => random.pick(short))
-  return [...rounds, ...drawn.filter((name) => name in longFaults)]
+  return [...rounds, ...drawn.filter((name) => name in longFaults || name in lateFaults)]
 }
 
 /** The seeds from `first` on that have the features of `needs` by themselves, and its faults in that order. */

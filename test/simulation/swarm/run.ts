@@ -4,6 +4,7 @@
  */
 
 import { loadTiering } from '../../../src/broker/node/tiering/tiering-loading.ts'
+import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { type Guarantee, ServiceWorkload, serviceSettings } from '../client/service.ts'
 import type { ClusterOptions } from '../cluster/assembly.ts'
 import { runCluster } from '../cluster/run.ts'
@@ -19,7 +20,9 @@ import { type Choice, drawNames, drawRounds, type Name } from './draw.ts'
 import { nodeFaults } from './faults.ts'
 import { floodWorkload } from './flood.ts'
 import { Liveness } from './liveness.ts'
+import { RemovedFiles } from './removed-files.ts'
 import { operatorSlips } from './slips/index.ts'
+import { slowVoters } from './slow-voters.ts'
 import { staleKnowledge } from './stale/index.ts'
 import { Tiering } from './tiering.ts'
 import { mirrorWorkload, upgradeWorkload } from './workloads.ts'
@@ -44,6 +47,7 @@ export async function runSwarm(options: SwarmOptions) {
   const isDamaging = faults.some((fault) => fault in damageFaults)
   const stale = staleKnowledge(has, isDamaging)
   const directories = failingDirectories(seed, has)
+  const removals = faults.some((fault) => fault.startsWith('removed-')) ? new RemovedFiles() : undefined
 
   const topicOf = (name: string, configs: Record<string, string>): TopicPlan => ({
     name,
@@ -102,10 +106,15 @@ export async function runSwarm(options: SwarmOptions) {
       ...slips.faults,
       ...stale.faults,
       ...directories.faults,
+      ...removals?.faults,
+      'slow-voters': slowVoters,
     },
   }
   return await runCluster({
     ...options,
+    ...(removals && {
+      createLogger: (node, clock) => removals.observing(node, options.createLogger?.(node, clock) ?? silentLogger),
+    }),
     scenario,
     lastAct: slips.lastAct,
     faults: faults as ClusterFault[],
@@ -150,6 +159,7 @@ export async function runSwarm(options: SwarmOptions) {
         ...(isLasting ? [liveness.workload(world)] : []),
         ...stale.workloads(world, undos),
         ...directories.workloads(world, undos),
+        ...(removals ? [{ create: async () => ({ clients: [] }), verify: async () => removals.counts }] : []),
       ]
     },
   })

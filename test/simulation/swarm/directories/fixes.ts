@@ -1,4 +1,4 @@
-/** Faults after a disk error that the swarm must find without an aimed script. `../../without-fix.ts` applies the edits. */
+/** Faults with failing or slow disks that the swarm must find without an aimed script. `../../without-fix.ts` applies the edits. */
 import type { SwarmFix } from '../stale/fixes.ts'
 
 export const directoryFixes: Readonly<Record<string, SwarmFix>> = {
@@ -7,6 +7,23 @@ export const directoryFixes: Readonly<Record<string, SwarmFix>> = {
     property: /log-start-offset-checkpoint has \S+, which is gone/,
     needs: ['directory-full'],
     seed: 94,
+  },
+  'removed-folder': {
+    edits: [{ file: 'src/storage/log/directory/loader.ts', text: 'await this.#failIfShorter(name, log)', without: '' }],
+    property: /(candidates|leaders) have all that is committed/,
+    needs: ['removed-folder'],
+    seed: 11,
+  },
+  'slow-voter': {
+    edits: [
+      { file: 'src/control-plane/raft/core/raft.ts', text: 'this.#lateVotes = new Map(this.#votes)', without: '' },
+      { file: 'src/control-plane/raft/core/raft.ts', text: 'this.#unansweredCampaigns++', without: ';' },
+      { file: 'src/control-plane/raft/slow-write.ts', text: 'const isVote = messages', without: 'const isVote = []' },
+      { file: 'src/control-plane/raft/slow-write.ts', text: 'isOverdue && core.hasVote', without: 'false' },
+    ],
+    property: /a majority with slow disks commits/,
+    needs: ['slow-voters'],
+    seed: 50,
   },
   'index-evicted-in-roll': {
     edits: [
