@@ -77,7 +77,7 @@ export async function verify(topics: readonly string[], options: ReadOptions): P
   const selection = selectionOf(topics, options)
   const progress = new Progress()
   const found = await withStore(options.from, options, (store) =>
-    verifyBackup({ ...selection, store }, createRealPlatform().timers, (done, total) =>
+    verifyBackup({ ...selection, store, nowMs: Date.now() }, createRealPlatform().timers, (done, total) =>
       progress.show(() => `${sizeText(done)} verified`, done / total),
     ),
   )

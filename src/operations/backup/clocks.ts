@@ -3,7 +3,7 @@
  *
  * A snapshot is dated by the machine that takes it, and always later than the snapshot before it. So one run whose clock is two
  * hours ahead also misdates the runs of the next two hours. The store's own times show that. A directory gets its times from
- * the same wrong clock, but the next run's file gives it away.
+ * the same wrong clock, but the next run's file or the clock of the restore gives it away.
  */
 import type { Clock } from '../../foundation/platform/index.ts'
 import type { Inventory } from './format/index.ts'

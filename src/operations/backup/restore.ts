@@ -73,7 +73,7 @@ export interface Restoration {
 /** Fills topics from a backup, with the old offsets. A call that failed can be repeated, and goes on where it was. */
 export async function restore(options: RestoreOptions): Promise<Restoration> {
   const { target, onProgress } = options
-  const backup = await findBackup(options, target.platform.timers)
+  const backup = await findBackup({ ...options, nowMs: target.platform.clock.now() }, target.platform.timers)
   const { snapshot } = backup
   const isWhole = options.topics.length === 0
   await checkSelection(options, backup)

@@ -37,6 +37,8 @@ export interface BackupSelection {
   readonly topics: readonly string[]
   /** The backup as it was at this time. See `point-in-time.ts`. */
   readonly untilMs?: number | undefined
+  /** No snapshot was stored later. That shows the wrong clock of a directory's last run. */
+  readonly nowMs?: number | undefined
 }
 
 export interface StoredBackup {
@@ -66,11 +68,12 @@ export interface StoredPartition extends NeededRange {
 
 /** Throws `ArchiveError`, and `UsageError` if the cluster is ambiguous. */
 export async function findBackup(selection: BackupSelection, timers: Pick<Timers, 'set'>): Promise<StoredBackup> {
-  const { untilMs = Number.POSITIVE_INFINITY } = selection
+  const { untilMs = Number.POSITIVE_INFINITY, nowMs = Number.POSITIVE_INFINITY } = selection
   const store = retryingStore(selection.store, timers)
   const archive = new Archive(store, await clusterIdIn(store, selection.clusterId))
-  const inventory = await archive.readAgreedInventory()
-  const { snapshots } = inventory
+  const listed = await archive.readAgreedInventory()
+  const snapshots = listed.snapshots.map((each) => ({ ...each, modifiedMs: Math.min(each.modifiedMs, nowMs) }))
+  const inventory = { ...listed, snapshots }
   let { snapshot, damaged } = await archive.viewAt(snapshots, untilMs)
   // The first snapshot has earlier records too.
   for (const { timeMs } of snapshots.filter((each) => each.timeMs > untilMs)) {

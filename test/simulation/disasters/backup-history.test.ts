@@ -107,6 +107,17 @@ test.for(['bucket', 'directory'] as const)(
     }),
 )
 
+test('--until has all records from a directory whose only runs had a clock that was ahead', () =>
+  onStage(async (stage) => {
+    stage.storeKind = 'directory'
+    const writer = await Writer.open(stage, ['plain'])
+    for (const count of [10, 20]) {
+      await writer.fill('plain', {}, count)
+      await stage.backUp({ shiftMs: 2 * hourMs })
+    }
+    expect((await restored(stage, 'plain', stage.nowMs)).count).toBe(30)
+  }))
+
 test('the first backup to a location says so, because an empty mount point looks the same', () =>
   onStage(async (stage) => {
     await Writer.open(stage, ['plain'])
