@@ -118,7 +118,10 @@ test("a move, a backup and a restore of a queue's topic name its schedule topic"
 test('a restore between two snapshots has a newer topic, and names a compacted one with the exact times', async () => {
   await using folder = await temporaryFolder()
   const [source, target] = [await started({ topics: [compacted('prices')] }), await started()]
-  const backUp = async () => new Date(JSON.parse(await on(source, `backup --to ${folder.path} --json`)).timeMs)
+  const backUp = async () => {
+    const { stdout } = await rookeryInProcess('backup', '--to', folder.path, '--json', '-b', source.bootstrapServers)
+    return new Date(JSON.parse(stdout).timeMs)
+  }
   const first = await backUp()
   await write(source, 'prices', 'a=good')
   await write(source, 'newer', 'b=good')
