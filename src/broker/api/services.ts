@@ -11,7 +11,7 @@ import type {
 } from '../../foundation/base/index.ts'
 import type { DynamicConfig, GroupSettingsOf, ParsedConfig } from '../../foundation/config/index.ts'
 import type { HeapBudget, Platform } from '../../foundation/platform/index.ts'
-import type { JobSurvey } from '../../foundation/protocol/index.ts'
+import type { FoundJobs, JobLookups, JobSurvey } from '../../foundation/protocol/index.ts'
 import { AuditLog, type Logger, type Metrics } from '../../foundation/telemetry/index.ts'
 import type {
   DamagedPartition,
@@ -154,6 +154,15 @@ export interface ApiServicesOptions {
   readonly transactions: Pick<TransactionCoordinator, 'init' | 'add' | 'verify' | 'end' | 'describe' | 'list'>
   /** Undefined unless this broker leads that partition of a schedule topic, and has loaded it. */
   readonly surveySchedule?: (topic: string, partition: number, maxListed: number) => Promise<JobSurvey | undefined>
+  readonly scheduleLookups?: {
+    /** Undefined unless this broker runs the scheduler of the topic's only partition, in that leader epoch. */
+    lookUp(
+      request: JobLookups,
+      leaderEpoch: LeaderEpoch,
+    ): Promise<(Pick<FoundJobs, 'lookups'> & { readonly targetRetentionMs: number }) | undefined>
+    /** True if no other replica had taken over at the time of the call. */
+    proveLeadership(partition: TopicPartition, leaderEpoch: LeaderEpoch): Promise<boolean>
+  }
   readonly share: Pick<
     ShareService,
     | 'state'

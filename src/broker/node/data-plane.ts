@@ -219,6 +219,10 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     share,
     surveySchedule: async (...input) =>
       (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
+    scheduleLookups: {
+      lookUp: async (...input) => (await parts.schedules.lookUp(...input)) ?? (await threads.lookUpJobs(...input)),
+      proveLeadership: coordinators.proveLeadership,
+    },
     producerIds,
     mayCoordinate: coordinators.mayCoordinate,
     askBroker: coordinators.askDirectly,

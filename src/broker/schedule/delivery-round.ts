@@ -12,6 +12,8 @@
  *
  * A refusal by the target aborts the whole transaction. So schemas are checked beforehand, and a record that fails is set aside
  * alone.
+ *
+ * The claim also writes the kept records of unique and tracked jobs, and drops duplicates (`holds.ts`).
  */
 import { allFinished } from '../../foundation/base/index.ts'
 import type { Pacer } from '../../foundation/platform/index.ts'
@@ -22,6 +24,7 @@ import { inBatches, sizeOf } from './batches.ts'
 import { type Delivery, type DeliveryContext, deliveryOf } from './delivery.ts'
 import { DeliveryError } from './delivery-error.ts'
 import type { DeliveryProducer } from './delivery-producer.ts'
+import { type Hold, readHolds } from './holds.ts'
 import type { DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import type { Contents, ScheduleLog } from './schedule-log.ts'
@@ -30,6 +33,7 @@ interface RoundParts extends DeliveryContext, Pick<ScheduleOptions, 'logs'> {
   readonly replica: Partition
   readonly log: ScheduleLog
   readonly pending: PendingRecords
+  readonly kept: PendingRecords
   readonly producer: DeliveryProducer
   readonly pace: Pacer
   /** False once the topic is paused, or has another target. */
@@ -48,39 +52,64 @@ const contentReasons: ReadonlySet<string | undefined> = new Set([
 /** Each record ends up deleted, set aside, or still taken if the round has failed. */
 export class DeliveryRound {
   readonly #parts: RoundParts
+  /** For each unique job. */
+  readonly #holds = new Map<DueRecord, Hold>()
 
   constructor(parts: RoundParts) {
     this.#parts = parts
   }
 
-  /** Resolves with the number of delivered records. */
-  async run(due: readonly DueRecord[], contents: Contents): Promise<number> {
+  /** Resolves with the numbers of delivered records and of dropped duplicates. */
+  async run(due: readonly DueRecord[], contents: Contents): Promise<{ delivered: number; dropped: number }> {
     const { replica, log, pending, producer, target, pace } = this.#parts
     // This first check spares a transaction. The one in `#claim` decides.
     const settled = await log.atLogEnd(() => due.filter((each) => this.#keepIfSettled(each)))
-    const planned = await this.#withValidSchemas(await this.#plan(settled, contents))
-    if (planned.length === 0) return 0
-    const targets = [...new Set(planned.map(({ partition }) => partition))]
+    const planned = await this.#withHolds(await this.#withValidSchemas(await this.#plan(settled, contents)))
+    if (planned.length === 0) return { delivered: 0, dropped: 0 }
+    const targets = [...new Set(this.#withoutDuplicates(planned).map(({ partition }) => partition))]
     const own = { topic: replica.topic, partition: replica.partition }
     let claimed: readonly Delivery[] = []
     const partitions = [own, ...targets.map((partition) => ({ topic: target.topic, partition }))]
     await producer.transact(partitions, async (ref) => {
       claimed = await log.atLogEnd(() => this.#claim(planned, ref))
-      await this.#send(claimed, ref)
+      await this.#send(this.#withoutDuplicates(claimed), ref)
       return claimed.length > 0
     })
     // A client's open transaction may keep the tombstones from being read for long. These records are not late.
-    for (const { due } of claimed) {
-      pending.remove(due)
+    for (const { due, job } of claimed) {
+      // A lookup must find such a job here until it can find its kept records.
+      if (job === undefined) pending.remove(due)
+      else pending.setAside(due, 'ended')
       if (pace.isSpent) await pace.nextTurn()
     }
-    return claimed.length
+    const delivered = this.#withoutDuplicates(claimed).length
+    return { delivered, dropped: claimed.length - delivered }
   }
 
   #keepIfSettled(due: DueRecord): boolean {
-    if (!this.#parts.log.isUnsettled(due.id)) return true
-    this.#parts.pending.setAside(due, 'unsettled')
+    const { log, pending } = this.#parts
+    const isHoldUnsettled = this.#holds.get(due)?.recordIds.some((id) => log.isUnsettled(id))
+    if (!log.isUnsettled(due.id) && !isHoldUnsettled) return true
+    pending.setAside(due, 'unsettled')
     return false
+  }
+
+  /** Reads the holds of the unique jobs. Leaves out those jobs whose hold is not decided, or cannot be read. */
+  async #withHolds(planned: readonly Delivery[]): Promise<readonly Delivery[]> {
+    const unique = planned.filter(({ job }) => job?.isUnique)
+    if (unique.length === 0) return planned
+    const ids = unique.map(({ successor }) => successor.key!)
+    for (const [index, hold] of (await readHolds(ids, this.#parts)).entries()) {
+      const { due } = unique[index]!
+      if (hold instanceof CorruptBatchError) this.#parts.onRefused(due, `Its hold cannot be read: ${hold.message}`)
+      else this.#holds.set(due, hold)
+    }
+    const isReady = ({ due, job }: Delivery) => !job?.isUnique || (this.#holds.has(due) && this.#keepIfSettled(due))
+    return await this.#parts.log.atLogEnd(() => planned.filter(isReady))
+  }
+
+  #withoutDuplicates(deliveries: readonly Delivery[]): readonly Delivery[] {
+    return this.#holds.size === 0 ? deliveries : deliveries.filter(({ due }) => !this.#holds.get(due)?.isHeld)
   }
 
   async #plan(due: readonly DueRecord[], contents: Contents): Promise<Delivery[]> {
@@ -131,8 +160,9 @@ export class DeliveryRound {
     const { log, config, isWanted } = this.#parts
     if (!isWanted()) return []
     const claimed = planned.filter(({ due }) => this.#keepIfSettled(due))
-    const successors = claimed.map(({ successor }) => successor)
-    await log.append(inBatches(successors, sizeOf, config.maxMessageBytes), producer)
+    const records = claimed.map(({ successor }) => successor)
+    for (const { job } of this.#withoutDuplicates(claimed)) if (job !== undefined) records.push(...job.kept)
+    await log.append(inBatches(records, sizeOf, config.maxMessageBytes), producer)
     return claimed
   }
 

@@ -12,11 +12,12 @@ import {
   withoutHeaders,
 } from '../../foundation/protocol/index.ts'
 import { sizeOf } from './batches.ts'
-import { deliveryKeyOf, headerText, scheduleHeaderNames } from './due-time.ts'
+import { deliveryKeyOf, headerText, scheduleHeaderNames, termsOf } from './due-time.ts'
+import { keptRecordsOf } from './holds.ts'
 import type { DueRecord } from './pending-records.ts'
 import type { Target } from './target.ts'
 
-/** The two records that a transaction writes for one due record. */
+/** The records that a transaction writes for one due record. */
 export interface Delivery {
   readonly due: DueRecord
   /** The partition of the target. */
@@ -24,6 +25,8 @@ export interface Delivery {
   readonly record: RecordInput
   /** For the schedule topic: a tombstone, or the next occurrence. */
   readonly successor: RecordInput
+  /** Set for a unique or tracked job, with the kept records that it gets unless it is a duplicate. */
+  readonly job: { readonly isUnique: boolean; readonly kept: readonly RecordInput[] } | undefined
 }
 
 export interface DeliveryContext {
@@ -48,7 +51,9 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
     value: content.value,
     headers: withoutHeaders(content.headers, scheduleHeaderNames),
   }
-  const dated = { ...bare, headers: withJobTimes(bare.headers, due.dueMs, nextMs) }
+  const terms = termsOf(content.headers)
+  const headers = withJobTimes(bare.headers, due.dueMs, nextMs)
+  const dated = { ...bare, headers: terms === undefined ? headers : withQueuedAt(headers, nowMs) }
   const record = fits(dated, target.config) ? dated : bare
   if (!fits(record, target.config)) {
     return `The record is larger than max.message.bytes=${target.config.maxMessageBytes} of the target ${target.topic}`
@@ -59,7 +64,11 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
   }
   const { writable, partitionCount } = target
   const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
-  return { due, partition, record, successor }
+  const job = terms && { isUnique: terms.unique !== undefined, kept: keptRecordsOf(content.key!, terms, nowMs) }
+  if (job?.kept.some((kept) => !fits(kept, config))) {
+    return `The job's id is too long for max.message.bytes=${config.maxMessageBytes} of the schedule topic`
+  }
+  return { due, partition, record, successor, job }
 }
 
 /** The next occurrence counts from now, so a repeat that was missed several times is delivered once. */
@@ -76,6 +85,12 @@ function withJobTimes(headers: RecordContent['headers'], dueMs: number, nextMs: 
   if (headerText(headers, id) === undefined) return headers
   const time = (key: string, ms: number | undefined) => (ms === undefined ? [] : [{ key, value: Buffer.from(`${ms}`) }])
   return withHeaders(withoutHeaders(headers, [dueAt, nextAt]), [...time(dueAt, dueMs), ...time(nextAt, nextMs)])
+}
+
+/** The worker's kept records must expire together with the scheduler's, so it needs the time from which those count. */
+function withQueuedAt(headers: RecordContent['headers'], nowMs: number) {
+  const key = jobHeaders.queuedAt
+  return withHeaders(withoutHeaders(headers, [key]), [{ key, value: Buffer.from(`${Math.floor(nowMs)}`) }])
 }
 
 function successorOf({ key, value, headers }: RecordContent, nextMs: number | undefined, nowMs: number): RecordInput {

@@ -1,4 +1,13 @@
-import { jobHeaders, type ParsedTime, scheduleHeaders, statedDueTime } from '../../foundation/base/index.ts'
+import {
+  type JobTerms,
+  jobHeaders,
+  keptHeaders,
+  type ParsedTime,
+  parseJobTerms,
+  scheduleHeaders,
+  statedDueTime,
+  statedExpiry,
+} from '../../foundation/base/index.ts'
 import { shortened } from '../../foundation/config/index.ts'
 import type { Repeats } from '../../foundation/cron/index.ts'
 import { clockToleranceMs } from '../../foundation/platform/index.ts'
@@ -34,6 +43,22 @@ export function dueTimeOf({ headers, timestamp }: KafkaRecord, repeats: Repeats)
   }
   if (Number.isFinite(occurrence.ms)) return occurrence
   return invalid(`${repeat}=${shortened(expression!)}: this time never comes; expected one in the future`)
+}
+
+/** The time until which a record is kept, or the reason why that is invalid. Undefined unless it is a kept record. */
+export function expiryOf({ headers, timestamp }: KafkaRecord): ParsedTime | undefined {
+  const stated = statedExpiry((name) => headerText(headers, name), timestamp)
+  if (stated === undefined) return undefined
+  const { duration, until } = keptHeaders
+  const hasBoth = stated.name === until && firstHeader(headers, duration) !== undefined
+  if (hasBoth || isRepeatedHeader(headers, stated.name)) return invalid(`Expected one header ${duration} or ${until}`)
+  return named(stated.name, stated.text, stated.due)
+}
+
+/** Undefined unless the record is a unique or tracked job. */
+export function termsOf(headers: RecordHeaders): JobTerms | undefined {
+  const text = headerText(headers, jobHeaders.terms)
+  return text === undefined ? undefined : parseJobTerms(text)
 }
 
 /**

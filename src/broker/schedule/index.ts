@@ -8,10 +8,13 @@
  *   pending-records.ts    id, due time and offset of each pending record; `id-table.ts` finds an id
  *   due-time.ts           the headers of a record as a due time
  *   declarations.ts       writes the time of a declared job into the log
+ *   kept-records.ts       deletes the kept records whose time has passed
+ *   lookups.ts            finds pending and kept records by their keys, for the queue and its workers
  *   schedule-survey.ts    counts and lists the pending records, for the console and the commands
  *   record-check.ts       refuses bad records, and new ids above the limit, at produce
  *   delivery-round.ts     one transaction
  *   delivery.ts           a due record as its target gets it; `target.ts` says where it can go
+ *   holds.ts              decides whether a unique job is a duplicate
  *   delivery-producer.ts  the partition's transactional producer
  *   cluster-calls.ts      carries that producer's requests to coordinators and leaders, from the first thread
  *
@@ -21,6 +24,8 @@
  *   So a deposed leader delivers nothing.
  * - A tombstone is appended only in a turn in which the log, up to its end, has no later record of that id.
  * - The last record of an id has its due time, so compaction and copies change no time.
+ * - A job is dropped only in a turn in which the log, up to its end, has a hold on its id that has not expired or been freed.
+ * - A lookup reflects every write that was acknowledged before it. It never takes a record that it cannot read for a missing one.
  * - Only the log says whether a transaction with an unknown outcome has committed.
  *
  * docs/internals/schedules.md follows a record from its append to its delivery.

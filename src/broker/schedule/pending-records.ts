@@ -18,9 +18,16 @@ export interface DueRecord {
  *   unavailable  its partition of the target takes no writes
  *   refused      the target would refuse it
  *   invalid      it has no valid due time
+ *   ended        the scheduler has appended its tombstone, and has not read that yet
  */
-const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid'] as const
+const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid', 'ended'] as const
 export type AsideReason = (typeof reasons)[number]
+
+/** A record that was found by its key. */
+export interface IndexedRecord extends Pick<DueRecord, 'offset' | 'sizeBytes' | 'dueMs'> {
+  /** Undefined while it is in the queue. */
+  readonly asideFor: AsideReason | undefined
+}
 
 /** The memory of a pending record, on average: the arrays double. */
 export const pendingRecordBytes = 90
@@ -28,6 +35,8 @@ export const pendingRecordBytes = 90
 /**
  * The pending records of one partition: by id, and in a queue by due time and offset. A record is a slot in typed arrays,
  * which the garbage collector need not visit. They begin with different lengths, so that they grow in different turns.
+ *
+ * A second instance has the partition's kept records. Their due time is their expiry.
  */
 export class PendingRecords {
   readonly #ids = new IdTable()
@@ -55,6 +64,18 @@ export class PendingRecords {
     return this.#ids.find(key) !== undefined
   }
 
+  find(key: Buffer): IndexedRecord | undefined {
+    const slot = this.#ids.find(key)
+    if (slot === undefined) return undefined
+    const position = this.#positions[slot]!
+    return {
+      offset: this.#offsets[slot]!,
+      sizeBytes: this.#sizes[slot]!,
+      dueMs: this.#dueMs[slot]!,
+      asideFor: position < 0 ? reasons[-1 - position] : undefined,
+    }
+  }
+
   /** Undefined unless the id is pending with a valid time. */
   dueMsOf(key: Buffer): number | undefined {
     const slot = this.#ids.find(key)
@@ -75,6 +96,7 @@ export class PendingRecords {
   }
 
   delete(key: Buffer): void {
+    if (this.size === 0) return
     const slot = this.#ids.find(key)
     if (slot !== undefined) this.remove({ slot })
   }
@@ -103,6 +125,7 @@ export class PendingRecords {
   first(maxCount: number): { readonly offset: Offset; readonly dueMs: number | undefined }[] {
     const slots: number[] = []
     for (const aside of this.#aside) {
+      if (aside === this.#asideFor('ended')) continue
       for (const slot of aside) {
         if (slots.length === maxCount) break
         slots.push(slot)

@@ -10,6 +10,9 @@ export interface SchedulerStatus {
   readonly latenessMs: number
   /** Since this broker leads the partition. */
   readonly delivered: number
+  /** Duplicates of unique jobs, since the same time. */
+  readonly dropped: number
+  readonly kept: number
   /** 1 while no record can be delivered, for a reason other than a pause. */
   readonly blocked: number
   readonly paused: number
@@ -20,6 +23,8 @@ const names: Readonly<Record<keyof SchedulerStatus, string>> = {
   undeliverable: 'schedule-undeliverable',
   latenessMs: 'schedule-lateness-ms',
   delivered: 'schedule-delivered',
+  dropped: 'schedule-dropped',
+  kept: 'schedule-kept',
   blocked: 'schedule-blocked',
   paused: 'schedule-paused',
 }

@@ -143,7 +143,7 @@ export class ScheduleLog {
     this.#requireLed()
     for (const records of batches) {
       const result = this.#replica.appendNow(buildBatch({ records }))
-      if (!result.ok) throw new DeliveryError('The schedule topic refuses the times of declared jobs', result)
+      if (!result.ok) throw new DeliveryError("The schedule topic refuses the scheduler's records", result)
     }
   }
 

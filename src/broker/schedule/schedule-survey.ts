@@ -8,11 +8,15 @@ import type { ScheduleLog } from './schedule-log.ts'
 const recordsPerRead = 20
 
 /** Counts the pending records of a partition, and lists the next ones. */
-export async function surveySchedule(log: ScheduleLog, pending: PendingRecords, maxListed: number): Promise<JobSurvey> {
+export async function surveySchedule(
+  log: ScheduleLog,
+  pending: PendingRecords,
+  maxListed: number,
+): Promise<Omit<JobSurvey, 'kept' | 'dropped'>> {
   const counts = {
     waiting: 0,
     running: 0,
-    scheduled: pending.size,
+    scheduled: pending.size - pending.countOf('ended'),
     deleted: 0,
     isExact: true,
     endOffset: log.settledOffset,

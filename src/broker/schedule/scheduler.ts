@@ -17,6 +17,9 @@
  * A record that repeats is followed by its next occurrence, and not by a tombstone. If the wall clock is set back, the
  * scheduler reads its log again, to correct the due times that the wrong clock has made.
  *
+ * A kept record is never delivered. It has an index of its own, from which the scheduler answers lookups, and gets a tombstone
+ * when its time has passed.
+ *
  * One loop does all the work, so no two steps overlap. Timers and new records only wake it.
  */
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../../foundation/base/index.ts'
@@ -28,16 +31,19 @@ import {
   type Pacer,
   pause,
   type Timer,
+  type TimeUse,
   trustedNow,
 } from '../../foundation/platform/index.ts'
-import type { JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
+import type { JobLookups, JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import type { Partition } from '../replication/index.ts'
 import { sizeOf } from './batches.ts'
 import { Declarations } from './declarations.ts'
 import { DeliveryProducer } from './delivery-producer.ts'
 import { DeliveryRound } from './delivery-round.ts'
-import { correctedDueMs, dueTimeOf, isDeclaredJob } from './due-time.ts'
+import { correctedDueMs, dueTimeOf, expiryOf, isDeclaredJob } from './due-time.ts'
+import { expireKept, expiryLagMs } from './kept-records.ts'
+import { type Found, Lookups } from './lookups.ts'
 import { type AsideReason, type DueRecord, PendingRecords, pendingRecordBytes } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { probeScheduler, type SchedulerStatus } from './probe.ts'
@@ -49,6 +55,12 @@ import { type Target, targetOf } from './target.ts'
 interface SchedulerOptions extends ScheduleOptions {
   readonly repeats: Repeats
   readonly pace: Pacer
+}
+
+export interface LookupAnswer {
+  readonly lookups: readonly Found[]
+  /** The longest time until the target's own settings delete a record. May be Infinity. */
+  readonly targetRetentionMs: number
 }
 
 /** The limits of one transaction. Its tombstones are appended in one turn. */
@@ -75,7 +87,9 @@ export class Scheduler {
   readonly #warnings: RepeatedLines
   #log: ScheduleLog
   #pending = new PendingRecords()
+  #kept = new PendingRecords()
   #declarations = new Declarations()
+  readonly #lookups: Lookups
   readonly #account: HeapAccount
   readonly #producer: DeliveryProducer
   readonly #watcher = { onChanged: () => this.#wake() }
@@ -100,6 +114,7 @@ export class Scheduler {
   /** Steps that have failed in a row. */
   #failures = 0
   #deliveredCount = 0
+  #droppedCount = 0
 
   constructor(replica: Partition, options: SchedulerOptions) {
     const { platform, logger, metrics, pace } = options
@@ -110,6 +125,7 @@ export class Scheduler {
     this.#account = options.heap.openOutside('schedules')
     this.#warnings = new RepeatedLines(platform.clock)
     this.#log = new ScheduleLog(replica, platform.offload, pace)
+    this.#lookups = new Lookups(platform.timers)
     const transactionalId = scheduleTransactionalId(replica.log.topicId, partition)
     this.#producer = new DeliveryProducer(transactionalId, options, () => this.isActive)
     this.#removeMetrics = probeScheduler(metrics, replica, () => this.#status())
@@ -124,11 +140,13 @@ export class Scheduler {
 
   /** Undefined while the partition loads, since new ids cannot be told from pending ones then. */
   get capacity(): Capacity | undefined {
-    const maxPending = this.#settings.own.schedule?.maxPending
-    if (!this.#isLoaded || maxPending === undefined) return undefined
+    const { schedule } = this.#settings.own
+    if (!this.#isLoaded || schedule === undefined) return undefined
+    const { maxPending, maxKept } = schedule
     const unread = this.replica.log.logEndOffset - this.#log.settledOffset
-    const room = Math.max(0, maxPending - this.#pending.size - Math.max(0, unread - maxUncountedRecords))
-    return { maxPending, room, has: (key) => this.#pending.has(key) }
+    const room = Math.max(0, maxPending - this.#pendingCount - Math.max(0, unread - maxUncountedRecords))
+    const has = (key: Buffer) => this.#pending.has(key)
+    return { maxPending, room, maxKept, keptCount: this.#keptCount, has, keeps: (key) => this.#kept.has(key) }
   }
 
   /** Undefined if the scheduler has not read its log within a second, or cannot. */
@@ -138,9 +156,21 @@ export class Scheduler {
       if (tries === 100 || !this.isActive) return undefined
       await pause(this.#options.platform.timers, 10)
     }
-    return await surveySchedule(this.#log, this.#pending, maxListed).catch((error: unknown) =>
+    const survey = await surveySchedule(this.#log, this.#pending, maxListed).catch((error: unknown) =>
       error instanceof RookeryError ? undefined : Promise.reject(error),
     )
+    return survey && { ...survey, kept: this.#keptCount, dropped: this.#droppedCount }
+  }
+
+  /** Undefined if this replica has not committed the caller's last write, so that it may be a former leader. */
+  async lookUp({ lookups, afterOffset }: JobLookups): Promise<LookupAnswer | undefined> {
+    if (afterOffset >= this.replica.highWatermark) return undefined
+    const found = this.#lookups.ask(lookups, afterOffset < 0 ? this.replica.log.logEndOffset : afterOffset + 1)
+    this.#wake()
+    const { retentionMs, segmentMs, cleanupPolicy } = this.#settings.target
+    // Retention deletes a segment by the age of its newest record.
+    const targetRetentionMs = cleanupPolicy.delete ? retentionMs + segmentMs : Number.POSITIVE_INFINITY
+    return { lookups: await found, targetRetentionMs }
   }
 
   onMetadata(): void {
@@ -152,6 +182,7 @@ export class Scheduler {
     this.#isStopped = true
     this.#cancelTimers()
     this.#refusedTimer?.cancel()
+    this.#lookups.close()
     this.replica.unwatch('committed', this.#watcher)
     this.#removeMetrics()
     this.#account.close()
@@ -199,10 +230,9 @@ export class Scheduler {
   async #step(): Promise<boolean> {
     this.#reloadIfClockWasSet()
     if (!(await this.#catchUp())) return false
+    if (!this.#lookups.isEmpty) await this.#answerLookups()
     await this.#takeover
-    const nowMs = this.#options.ruleTime.clock.now()
-    if (this.replica.hasEnoughInSync)
-      await this.#declarations.writeTimes(this.#log, this.#pending, this.#settings.own, nowMs)
+    if (this.replica.hasEnoughInSync) await this.#writeOwnRecords()
     const target = this.#findTarget()
     if (typeof target === 'string') this.#block(target)
     // Also when nothing can be delivered: an earlier transaction may be open.
@@ -212,6 +242,28 @@ export class Scheduler {
     if (this.#isBlocked) this.#logger.info({}, 'scheduled records can be delivered again')
     this.#isBlocked = false
     return target !== undefined
+  }
+
+  async #answerLookups(): Promise<void> {
+    const { ruleTime, pace } = this.#options
+    await this.#lookups.answer({
+      log: this.#log,
+      pending: this.#pending,
+      kept: this.#kept,
+      pace,
+      isDelivering: !this.#isBlocked && typeof this.#findTarget() === 'object',
+      nowMs: ruleTime.clock.now(),
+      trustedMs: trustedNow(ruleTime.clock),
+    })
+  }
+
+  async #writeOwnRecords(): Promise<void> {
+    const { clock } = this.#options.ruleTime
+    await this.#declarations.writeTimes(this.#log, this.#pending, this.#settings.own, clock.now())
+    const config = this.#settings.own
+    // A move pauses its source, and then waits until that gets no more records.
+    if (config.schedule?.isPaused !== false) return
+    await expireKept({ log: this.#log, kept: this.#kept, config, nowMs: clock.now(), trustedMs: trustedNow(clock) })
   }
 
   /** The corrections are only in memory. So if the step back was the mistake, the step that undoes it undoes them too. */
@@ -224,6 +276,7 @@ export class Scheduler {
     this.#logger.info({ stepMs: Math.round(stepMs) }, 'the clock was set: computing due times again')
     this.#log = new ScheduleLog(this.replica, platform.offload, pace)
     this.#pending = new PendingRecords()
+    this.#kept = new PendingRecords()
     this.#declarations = new Declarations()
     this.#hasCorrected = false
     this.#isLoaded = false
@@ -236,21 +289,26 @@ export class Scheduler {
     // The read ends at the present end, so none of its records is appended after this time.
     const nowMs = this.#options.ruleTime.clock.now()
     await this.#log.readSettled((key, record) => this.#apply(key, record, nowMs))
-    this.#account.set(this.#pending.size * pendingRecordBytes)
+    this.#account.set((this.#pending.size + this.#kept.size) * pendingRecordBytes)
     if (this.#log.settledOffset > settledOffset) this.#retries.add('unsettled')
+    // All tombstones have been read by now, unless compaction has removed one first, or its append has failed.
+    if (this.#log.settledOffset === this.replica.log.logEndOffset) await this.#requeue('ended')
     if (isEndKnown && !this.#isLoaded) this.#logger.info({ pending: this.#pending.size }, 'schedule loaded')
     this.#isLoaded ||= isEndKnown
     return this.#isLoaded
   }
 
   #apply(key: Buffer, record: KafkaRecord, nowMs: number): void {
-    if (record.value === null) {
+    const { repeats } = this.#options
+    const due = record.value === null ? undefined : dueTimeOf(record, repeats)
+    const expiry = due?.ok === false ? expiryOf(record) : undefined
+    if (expiry?.ok) this.#kept.set(key, record.offset, expiry.ms, sizeOf(record))
+    else this.#kept.delete(key)
+    if (due === undefined || expiry?.ok) {
       this.#pending.delete(key)
       this.#declarations.onRecord(key, undefined)
       return
     }
-    const { repeats } = this.#options
-    const due = dueTimeOf(record, repeats)
     const correctedMs = due.ok ? correctedDueMs(record, due.ms, nowMs, repeats) : undefined
     this.#hasCorrected ||= correctedMs !== undefined
     // A service that declares its job again must not drop an occurrence that is due, and not delivered yet.
@@ -290,7 +348,10 @@ export class Scheduler {
       for (const due of rounds) {
         const target = this.#findTarget()
         if (typeof target !== 'object') break
-        this.#deliveredCount += await this.#round(target).run(due, contents)
+        const { delivered, dropped } = await this.#round(target).run(due, contents)
+        this.#deliveredCount += delivered
+        this.#droppedCount += dropped
+        if (!this.#lookups.isEmpty) await this.#answerLookups()
       }
     } finally {
       // If a failed transaction did commit, its tombstones are in the log, and the next round finds them.
@@ -319,9 +380,11 @@ export class Scheduler {
 
   async #requeue(reason: AsideReason): Promise<void> {
     const { pace } = this.#options
-    while (this.#pending.countOf(reason) > 0) {
-      this.#pending.requeue(reason, maxRoundRecords)
-      if (pace.isSpent) await pace.nextTurn()
+    for (const records of [this.#pending, this.#kept]) {
+      while (records.countOf(reason) > 0) {
+        records.requeue(reason, maxRoundRecords)
+        if (pace.isSpent) await pace.nextTurn()
+      }
     }
   }
 
@@ -331,6 +394,7 @@ export class Scheduler {
       replica: this.replica,
       log: this.#log,
       pending: this.#pending,
+      kept: this.#kept,
       producer: this.#producer,
       target,
       config: this.#settings.own,
@@ -368,9 +432,14 @@ export class Scheduler {
 
   #sleep(): void {
     const { ruleTime, platform } = this.#options
-    const { nextDueMs } = this.#pending
-    const clockWaitMs = Math.min(untrustedClockCheckMs, nextDueMs - trustedNow(ruleTime.clock, 'delivery'))
-    const delayMs = Math.max(0, clockWaitMs, nextDueMs - ruleTime.clock.now())
+    const waitUntil = (atMs: number, use: TimeUse) => {
+      const clockWaitMs = Math.min(untrustedClockCheckMs, atMs - trustedNow(ruleTime.clock, use))
+      return Math.max(0, clockWaitMs, atMs - ruleTime.clock.now())
+    }
+    const delayMs = Math.min(
+      waitUntil(this.#pending.nextDueMs, 'delivery'),
+      waitUntil(this.#kept.nextDueMs + expiryLagMs, 'expiry'),
+    )
     if (delayMs === Number.POSITIVE_INFINITY) return
     const wake = () => this.#wake()
     this.#timers.push(ruleTime.timers.set(Math.min(delayMs, maxTimerMs), wake))
@@ -402,16 +471,26 @@ export class Scheduler {
     if (this.#warnings.admits('record')) this.#logger.warn({ offset, reason }, 'scheduled record cannot be delivered')
   }
 
+  get #pendingCount(): number {
+    return this.#pending.size - this.#pending.countOf('ended')
+  }
+
+  get #keptCount(): number {
+    return this.#kept.size - this.#kept.countOf('ended')
+  }
+
   #status(): SchedulerStatus {
     const pending = this.#pending
     const waiting = (['taken', 'unsettled', 'unavailable'] as const).map((reason) => pending.firstDueMsOf(reason))
     // A partition that loads has records whose tombstones are still to come.
     const oldestDueMs = this.#isLoaded ? Math.min(pending.nextDueMs, ...waiting) : Number.POSITIVE_INFINITY
     return {
-      pending: pending.size,
+      pending: this.#pendingCount,
       undeliverable: pending.countOf('refused') + pending.countOf('invalid'),
       latenessMs: Math.max(0, this.#options.ruleTime.clock.now() - oldestDueMs),
       delivered: this.#deliveredCount,
+      dropped: this.#droppedCount,
+      kept: this.#keptCount,
       blocked: Number(this.#isBlocked),
       paused: Number(this.#settings.own.schedule?.isPaused === true),
     }

@@ -1,14 +1,22 @@
-import { partitionName } from '../../foundation/base/index.ts'
+import { jobIdsFault } from '../../control-plane/metadata/index.ts'
+import { type LeaderEpoch, partitionName, severalPartitionsFault } from '../../foundation/base/index.ts'
 import { Repeats } from '../../foundation/cron/index.ts'
 import { type HeapClient, Pacer } from '../../foundation/platform/index.ts'
-import type { JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
+import type { JobLookups, JobSurvey, KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
 import type { Partition, ReplicaManager } from '../replication/index.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { type Capacity, refusalOfRecords } from './record-check.ts'
-import { Scheduler } from './scheduler.ts'
+import { type LookupAnswer, Scheduler } from './scheduler.ts'
 
-const unlimited: Capacity = { maxPending: Number.POSITIVE_INFINITY, room: Number.POSITIVE_INFINITY, has: () => false }
+const unlimited: Capacity = {
+  maxPending: Number.POSITIVE_INFINITY,
+  room: Number.POSITIVE_INFINITY,
+  maxKept: Number.POSITIVE_INFINITY,
+  keptCount: 0,
+  has: () => false,
+  keeps: () => false,
+}
 
 /** The schedulers of one thread. */
 export class Schedules {
@@ -61,6 +69,7 @@ export class Schedules {
       capacity,
       heap: this.#options.heap,
       client,
+      keptFault: () => this.#keptFault(topic),
     })
   }
 
@@ -68,10 +77,26 @@ export class Schedules {
     return await this.#schedulers.get(partitionName(topic, partition))?.survey(maxListed)
   }
 
+  /** Undefined unless this thread runs the scheduler of the topic's only partition, in that leader epoch. */
+  async lookUp(request: JobLookups, leaderEpoch: LeaderEpoch): Promise<LookupAnswer | undefined> {
+    const scheduler = this.#schedulers.get(partitionName(request.topicName, 0))
+    return scheduler?.isActive && scheduler.replica.leaderEpoch === leaderEpoch
+      ? await scheduler.lookUp(request)
+      : undefined
+  }
+
   stop(): void {
     this.#isStopped = true
     for (const scheduler of this.#schedulers.values()) scheduler.stop()
     this.#schedulers.clear()
+  }
+
+  async #keptFault(topic: string): Promise<string | undefined> {
+    const { image, call } = this.#options
+    const partitionsFault = severalPartitionsFault(topic, image().topics.byName(topic)?.partitions.length ?? 1)
+    if (partitionsFault !== undefined || jobIdsFault(image()) === undefined) return partitionsFault
+    const outcome = await call({ kind: 'ensure-job-ids' }).catch(() => undefined)
+    return outcome?.ok ? undefined : (outcome?.message ?? jobIdsFault(image()))
   }
 
   /** The source of a mirror delivers its records, so the copy must not. */

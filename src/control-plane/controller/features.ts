@@ -1,4 +1,4 @@
-import { suggested } from '../../foundation/base/index.ts'
+import { groupLimitKeys, suggested } from '../../foundation/base/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../foundation/config/index.ts'
 import {
   eligibleLeaderReplicas,
@@ -61,7 +61,9 @@ export function updateFeatures(
   }
   for (const feature of seen) {
     const needed = neededMetadataVersions.get(feature) ?? 0
-    if (levels.get(feature) === 0 || (levels.get(metadataVersion.feature) ?? 0) >= needed) continue
+    // In ZooKeeper mode a feature is on at a lower metadata.version, and can still be raised.
+    const wasOn = (image.features.get(feature) ?? 0) > 0
+    if (wasOn || levels.get(feature) === 0 || (levels.get(metadataVersion.feature) ?? 0) >= needed) continue
     const advice = `run ${suggested`rookery features upgrade ${metadataVersion.feature}`} first`
     const message = `It depends on ${metadataVersion.feature} level ${needed}: ${advice}`
     return { records: [], response: refuse(feature, 'invalid-update-version', message) }
@@ -167,10 +169,18 @@ function downgradeRisk(image: MetadataImage, feature: string, level: number): st
     const effect = level === 0 ? 'stops their members' : 'archives records without a dead letter'
     return `Share groups have been used, and level ${level} ${effect}`
   }
-  if (feature === scheduleVersion.feature && scheduleTopicsOf(image).size > 0) {
-    return 'Schedule topics exist, and level 0 admits nodes that do not deliver their records'
+  return feature === scheduleVersion.feature ? scheduleDowngradeRisk(image, level) : undefined
+}
+
+function scheduleDowngradeRisk(image: MetadataImage, level: number): string | undefined {
+  if (scheduleTopicsOf(image).size > 0) {
+    const effect = level === 0 ? 'do not deliver their records' : 'run duplicates of unique jobs, and track none'
+    return `Schedule topics exist, and level ${level} admits nodes that ${effect}`
   }
-  return undefined
+  const { paused, rate, running } = groupLimitKeys
+  const isLimited = (id: string) => [paused, rate, running].some((key) => image.configs.of('group', id).has(key))
+  const groupId = image.configs.groupIds().find(isLimited)
+  return groupId && `Group ${groupId} is paused or limited, and level ${level} admits nodes that ignore that`
 }
 
 function levelFault(

@@ -82,6 +82,12 @@ export function scheduleFault(image: MetadataImage): string | undefined {
   )
 }
 
+/** The reason why jobs cannot be unique or tracked yet, and a group cannot be paused or limited, if any. */
+export function jobIdsFault(image: MetadataImage): string | undefined {
+  const subject = 'Unique and tracked jobs, kept records, and the pause and limits of a group'
+  return featureFault(image, subject, scheduleVersion.feature, scheduleVersion.jobIds)
+}
+
 /** The reason why controllers cannot be unregistered yet, if any. */
 export function controllerRemovalFault(image: MetadataImage): string | undefined {
   const subject = 'Requests to unregister a controller'

@@ -61,6 +61,7 @@ export {
   featureFault,
   groupSettingsFault,
   hasTransactions,
+  jobIdsFault,
   logReportsFeature,
   readsEpochJumps,
   scheduleFault,

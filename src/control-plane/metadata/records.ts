@@ -64,8 +64,11 @@ export const groupVersion = { feature: 'group.version', latest: 1 } as const
 /** Level 1 serves share groups (KIP-932). Level 2 adds dead-letter topics (KIP-1191). */
 export const shareVersion = { feature: 'share.version', latest: 2, deadLetters: 2 } as const
 
-/** Level 1 delivers the records of schedule topics. Needs `metadataVersion.schedules`. */
-export const scheduleVersion = { feature: 'schedule.version', latest: 1 } as const
+/**
+ * Level 1 delivers the records of schedule topics. Needs `metadataVersion.schedules`. Level 2 has kept records, unique and
+ * tracked jobs, and the pause and limits of a share group. A broker of level 1 would ignore their headers and settings.
+ */
+export const scheduleVersion = { feature: 'schedule.version', latest: 2, deliveries: 1, jobIds: 2 } as const
 
 /**
  * Level 1 means that a topic is tiered (KIP-405). An older release would take its first local segment for the log start.

@@ -58,6 +58,19 @@ export {
   zeroUuid,
 } from './ids.ts'
 export { type IpRange, ipAddressOf, ipRangeOf } from './ip-address.ts'
+export {
+  type JobTerms,
+  type KeptKind,
+  keptKey,
+  keptName,
+  lookupLimits,
+  maxJobIdBytes,
+  parseJobTerms,
+  parseKeptValue,
+  parseQueuedJob,
+  type QueuedJob,
+  severalPartitionsFault,
+} from './job-terms.ts'
 export { jsonKeyOf, maxHashedLength } from './json-key.ts'
 export { jsonValueCountOf, maxJsonValues } from './json-limits.ts'
 export { type Marked, MarkedQueue } from './marked-queue.ts'
@@ -69,14 +82,19 @@ export type { Remote } from './remote.ts'
 export { RepeatedLines } from './repeated-lines.ts'
 export { excessMs, type RateCounters, type RateWindows, SampledRates } from './sampled-rate.ts'
 export {
+  groupLimitKeys,
   jobHeaders,
   jobListLimits,
+  keptHeaders,
+  maxDelayMs,
+  minGroupRate,
   type ParsedTime,
   parseDelay,
   parseTime,
   scheduleHeaders,
   scheduleSuffix,
   statedDueTime,
+  statedExpiry,
 } from './schedule-format.ts'
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { isObject, type Shape, shapes } from './shapes.ts'

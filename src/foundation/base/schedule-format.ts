@@ -14,6 +14,14 @@ export const scheduleHeaders = {
   zone: 'repeat-zone',
 } as const
 
+/** With one of these and without a due time, a record is kept: it is never delivered, and is deleted when its time has passed. */
+export const keptHeaders = {
+  /** The time from the append: see `parseDelay`. */
+  duration: 'keep-for',
+  /** See `parseTime`. */
+  until: 'keep-until',
+} as const
+
 /** The headers of a job of `rookery/queue`. */
 export const jobHeaders = {
   id: 'job-id',
@@ -24,7 +32,21 @@ export const jobHeaders = {
   /** The scheduler adds these two to a record that has `id`: its due time and the next one, in milliseconds since 1970. */
   dueAt: 'job-due-at',
   nextAt: 'job-next-at',
+  /** `JobTerms` of a unique or tracked job. The name is one that no earlier program has used for a header of its own. */
+  terms: '__rookery.job',
+  /** The scheduler adds it to a record that has `terms`: the time of its delivery, in milliseconds since 1970. */
+  queuedAt: '__rookery.job.queued',
 } as const
+
+/** The settings of a share group that pause or limit all its workers together. Kafka lacks them. */
+export const groupLimitKeys = {
+  paused: 'share.paused',
+  rate: 'share.partition.max.rate',
+  running: 'share.partition.max.running',
+  partitions: 'share.limited.partitions',
+} as const
+/** Jobs a second: about one in twelve days. */
+export const minGroupRate = 0.000_001
 
 /** The most jobs of one state that a broker lists, and the bytes of each id and value that it includes. */
 export const jobListLimits = { jobs: 1000, idBytes: 2000, valueBytes: 256 } as const
@@ -47,11 +69,26 @@ const isoTime = new RegExp(`^${datePart}(?:[T ]${timePart} ?(?:${zonePart})?)?$`
 
 /** The due time that the header `at` or `after` of a record gives, with that header. Undefined if it has neither. */
 export function statedDueTime(headerText: (name: string) => string | undefined, appendTimeMs: number) {
-  const { at, after } = scheduleHeaders
-  const name = headerText(at) === undefined ? after : at
+  return statedTime(headerText, scheduleHeaders.at, scheduleHeaders.after, appendTimeMs)
+}
+
+/** The time until which a record is kept, with the header that gives it. Undefined unless it is a kept record. */
+export function statedExpiry(headerText: (name: string) => string | undefined, appendTimeMs: number) {
+  const { at, after, repeat } = scheduleHeaders
+  if ([at, after, repeat].some((name) => headerText(name) !== undefined)) return undefined
+  return statedTime(headerText, keptHeaders.until, keptHeaders.duration, appendTimeMs)
+}
+
+function statedTime(
+  headerText: (name: string) => string | undefined,
+  absolute: string,
+  relative: string,
+  appendTimeMs: number,
+) {
+  const name = headerText(absolute) === undefined ? relative : absolute
   const text = headerText(name)
   if (text === undefined) return undefined
-  if (name === at) return { name, text, due: parseTime(text) }
+  if (name === absolute) return { name, text, due: parseTime(text) }
   const delay = parseDelay(text)
   return { name, text, due: delay.ok ? { ...delay, ms: appendTimeMs + delay.ms } : delay }
 }
@@ -91,6 +128,7 @@ function parseEpochMs(digits: string): ParsedTime {
 
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const maxDelayDays = 36_500
+export const maxDelayMs = maxDelayDays * unitMs.d!
 
 /** Reads milliseconds, or numbers with units: `500ms`, `90s`, `1.5h`, `1h30m`, `7d`. */
 export function parseDelay(text: string): ParsedTime {
@@ -101,7 +139,7 @@ export function parseDelay(text: string): ParsedTime {
   }
   let ms = 0
   for (const [, number, unit] of withUnits.matchAll(/([\d.]+)(ms|[smhd])/g)) ms += Number(number) * unitMs[unit!]!
-  if (ms > maxDelayDays * unitMs.d!) return invalid(`expected at most ${maxDelayDays}d`)
+  if (ms > maxDelayMs) return invalid(`expected at most ${maxDelayDays}d`)
   return { ok: true, ms: Math.round(ms) }
 }
 

@@ -100,9 +100,10 @@ function describeTopicDefault(key: AnyKey, config: ParsedConfig): DescribedConfi
   return describe(key, config.topicDefaultTexts.get(key.name) ?? null, inherited[0]?.source, listed, false)
 }
 
-/** Every setting of a group with these overrides, sorted by name. */
+/** Every setting of a group with these overrides, sorted by name. A key that Kafka lacks is listed only if it is set. */
 export function describeGroupConfig(overrides: GroupOverrides, config: ParsedConfig): readonly DescribedConfig[] {
-  return Object.values<AnyKey>(groupKeys).map((key) => {
+  const listed = Object.values<AnyKey>(groupKeys).filter(({ role, name }) => role === undefined || overrides.has(name))
+  return listed.map((key) => {
     const property = brokerKeysOfGroupKey(key)?.inherited
     const builtIn = { name: key.name, value: key.defaultText, source: configSource.default }
     const inherited = property === undefined ? [builtIn] : locations([groupProtocolKeys[property].name], config)

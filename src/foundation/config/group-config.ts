@@ -20,6 +20,10 @@ interface GroupSettings {
   readonly shareRecordLockDurationMs: number
   readonly sharePartitionMaxRecordLocks: number
   readonly shareRenewAcknowledgeEnable: boolean
+  readonly sharePaused: boolean
+  /** Records a second. Infinity if the group has no such limit, as for the next one. */
+  readonly sharePartitionMaxRate: number
+  readonly sharePartitionMaxRunning: number
   /** Undefined if the group has no dead-letter topic. */
   readonly deadLetterTopic: string | undefined
   readonly deadLetterCopyRecord: boolean
@@ -52,11 +56,14 @@ function resolveGroupSettings(overrides: GroupOverrides, values: BrokerValues): 
   const own = Object.fromEntries(
     Object.entries<AnyKey>(groupKeys).map(([property, key]) => [property, groupValueOf(key, overrides, values)]),
   ) as ValuesOf<typeof groupKeys>
+  const limitOf = ({ name }: AnyKey, value: number) => (overrides.has(name) ? value : Number.POSITIVE_INFINITY)
   return Object.freeze({
     ...own,
     consumerHeartbeatIntervalMs: within(own.consumerHeartbeatIntervalMs, own.consumerSessionTimeoutMs),
     shareHeartbeatIntervalMs: within(own.shareHeartbeatIntervalMs, own.shareSessionTimeoutMs),
     deadLetterTopic: own.deadLetterTopic === '' ? undefined : own.deadLetterTopic,
+    sharePartitionMaxRate: limitOf(groupKeys.sharePartitionMaxRate, own.sharePartitionMaxRate),
+    sharePartitionMaxRunning: limitOf(groupKeys.sharePartitionMaxRunning, own.sharePartitionMaxRunning),
   })
 }
 

@@ -90,6 +90,7 @@ interface ScheduleRule {
   readonly isPausedByCopy: boolean
   /** For each partition. */
   readonly maxPending: number
+  readonly maxKept: number
   /** False if the topic has its own `segment.bytes`. */
   readonly rollsEarly: boolean
 }
@@ -299,7 +300,10 @@ function scheduleRuleOf(values: TopicValues, own: TopicOverrides): ScheduleRule 
   const { scheduleTarget: target, schedulePaused: isPaused, scheduleMaxPending: maxPending } = values
   const isPausedByCopy = isPaused && values.mirrorPausedSchedule
   const rollsEarly = !own.has(topicKeys.segmentBytes.name)
-  return target === '' ? undefined : Object.freeze({ target, isPaused, isPausedByCopy, maxPending, rollsEarly })
+  const maxKept = values.scheduleMaxKept
+  return target === ''
+    ? undefined
+    : Object.freeze({ target, isPaused, isPausedByCopy, maxPending, maxKept, rollsEarly })
 }
 
 function mirrorRuleOf({ mirrorSource: source, mirrorState: state, mirrorCopied }: TopicValues): MirrorRule | undefined {

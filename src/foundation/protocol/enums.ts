@@ -19,7 +19,7 @@ export const jobOutcomes = {
   done: { id: 1, type: acknowledgeTypes.accept },
   /** Failed for good. The worker has written the dead letter. */
   failed: { id: 2, type: acknowledgeTypes.accept },
-  /** Not run, because a later occurrence of the job is due. */
+  /** Not run, because a later occurrence of the job is due, or because `queue.cancel` has ended it. */
   superseded: { id: 3, type: acknowledgeTypes.accept },
   /** Delivered again after the delay. It has used an attempt. */
   retry: { id: 4, type: acknowledgeTypes.release },

@@ -220,6 +220,8 @@ export { ShareFetchRequest, ShareFetchResponse } from './messages/share-fetch.ts
 export {
   DescribeShareGroupOffsetsRequest,
   DescribeShareGroupOffsetsResponse,
+  type FoundJobs,
+  type JobLookups,
   type JobSurvey,
 } from './messages/share-group-offsets.ts'
 export { shareGroupMessages } from './messages/share-group-records.ts'

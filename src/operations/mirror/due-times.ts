@@ -1,5 +1,11 @@
 import { type FetchedRecord, headerOf } from '../../client/engine/index.ts'
-import { type ParsedTime, scheduleHeaders, statedDueTime } from '../../foundation/base/index.ts'
+import {
+  keptHeaders,
+  type ParsedTime,
+  scheduleHeaders,
+  statedDueTime,
+  statedExpiry,
+} from '../../foundation/base/index.ts'
 import { Repeats } from '../../foundation/cron/index.ts'
 import { withHeaders, withoutHeaders } from '../../foundation/protocol/index.ts'
 
@@ -8,14 +14,17 @@ const repeats = new Repeats()
 
 /**
  * A scheduled record with its due time in `deliver-at`. A delay and the first occurrence of a cron expression count from the
- * append, so they would begin again in the other cluster.
+ * append, so they would begin again in the other cluster. For the same reason a kept record gets `keep-until`.
  */
 export function withDueTime(record: FetchedRecord): FetchedRecord {
-  const stated = statedDueTime((name) => headerOf(record, name), record.timestamp)
+  const header = (name: string) => headerOf(record, name)
+  const expiry = statedExpiry(header, record.timestamp)
+  const [absolute, relative] = expiry === undefined ? [at, after] : [keptHeaders.until, keptHeaders.duration]
+  const stated = expiry ?? statedDueTime(header, record.timestamp)
   const due = stated?.due ?? firstOccurrenceOf(record)
-  if (stated?.name === at || due?.ok !== true || !Number.isFinite(due.ms)) return record
-  const others = withoutHeaders(record.headers, [after])
-  return { ...record, headers: withHeaders(others, [{ key: at, value: Buffer.from(String(due.ms)) }]) }
+  if (stated?.name === absolute || due?.ok !== true || !Number.isFinite(due.ms)) return record
+  const others = withoutHeaders(record.headers, [relative])
+  return { ...record, headers: withHeaders(others, [{ key: absolute, value: Buffer.from(String(due.ms)) }]) }
 }
 
 function firstOccurrenceOf(record: FetchedRecord): ParsedTime | undefined {

@@ -1,5 +1,6 @@
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from '../../../control-plane/coordination/index.ts'
 import { groupSettingsFault } from '../../../control-plane/metadata/index.ts'
+import { groupLimitKeys } from '../../../foundation/base/index.ts'
 import { ownSettingKeys } from '../../../foundation/config/index.ts'
 import { ErrorCode, resourceTypes } from '../../../foundation/protocol/index.ts'
 import { audienceOf } from '../access/audience.ts'
@@ -7,6 +8,7 @@ import { targetDenial } from '../access/indirect-writes.ts'
 import { admitMirrorChanges, mirrorLedgerDenial } from '../access/mirror-access.ts'
 import type { RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { ensureJobIds } from '../first-use.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { alterWithCertificates } from './certificate-changes.ts'
 import { lockOutFault } from './lock-outs.ts'
@@ -59,6 +61,10 @@ export async function alterResources<Resource extends AskedResource>(
     wanted.push(request)
     return undefined
   })
+  const limitsGroup = ({ resourceType, changes }: AlterConfigRequest) =>
+    resourceType === 'group' && Object.values(groupLimitKeys).some((key) => (changes.get(key) ?? null) !== null)
+  // If the level stays too low, the controller refuses those groups, and says why.
+  if (!validateOnly && wanted.some(limitsGroup)) await ensureJobIds(context.services)
   const results = await alterWithCertificates(wanted, validateOnly, context.services)
   let next = 0
   return resources.map((resource, i) => answer(resource, outcomes[i] ?? results[next++]!))

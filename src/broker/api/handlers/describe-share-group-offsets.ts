@@ -11,6 +11,7 @@ import type { PartitionProgress } from '../../coordinators/group/index.ts'
 import type { SurveyBudget } from '../../coordinators/share/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
+import { lookUpJobs } from '../groups/job-lookups.ts'
 import { refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
 import { distinct } from '../limits/distinct.ts'
 import { inTurns } from '../limits/in-turns.ts'
@@ -29,6 +30,7 @@ const maxSurveyBytes = 16 * 1024 * 1024
  * With the tagged field `asksLeader`, any broker counts the locks and the ended jobs of the named partitions. Only their
  * leader has any.
  * With `maxListedJobs` it also surveys their jobs, if the client may read the topic.
+ * With `jobLookups` it finds records of a schedule topic by their keys: see `groups/job-lookups.ts`.
  */
 export const describeShareGroupOffsets = defineApi({
   api: apis.DescribeShareGroupOffsets,
@@ -36,7 +38,7 @@ export const describeShareGroupOffsets = defineApi({
   access: {
     list: { kind: 'group', requestFields: ['groups'], responseField: 'groups' },
     each: 'describe',
-    byHandler: 'describe on each topic',
+    byHandler: 'describe on each topic; read on the topic of jobLookups',
   },
   async handle(request, context) {
     const asked = distinct(request.groups, ({ groupId }) => groupId)
@@ -44,9 +46,8 @@ export const describeShareGroupOffsets = defineApi({
     const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes }
     const answer = (group: AskedGroup) =>
       request.asksLeader ? countLocks(group, context, budget) : describe(group, context)
-    return {
-      body: { groups: await inTurns(asked, context, answer) },
-    }
+    const foundJobs = request.jobLookups && (await lookUpJobs(request.jobLookups, context))
+    return { body: { groups: await inTurns(asked, context, answer), foundJobs } }
   },
   errorResponse: ({ groups }, errorCode) => ({
     groups: groups.map(({ groupId }) => ({ groupId, topics: [], ...errorFieldsOf(errorCode) })),

@@ -44,7 +44,16 @@ export const shareFetch = defineApi({
     const jobs = request.runsJobs ? { deliveryLimit, nowMs: share.nowMs } : null
     const watch = request.runsJobs ? { hasRecords: answered.hasRecords === true } : null
     const { nodeEndpoints } = hints
-    const body = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints, jobs, watch }
+    const isAtLimit = answered.isAtLimit === true
+    const body = {
+      errorCode: ErrorCode.NONE,
+      acquisitionLockTimeoutMs,
+      responses,
+      nodeEndpoints,
+      jobs,
+      watch,
+      isAtLimit,
+    }
     return { body, release: answered.release }
   },
   errorResponse: (_request, errorCode) => ({ ...errorFieldsOf(errorCode), acquisitionLockTimeoutMs: 0, responses: [] }),
@@ -75,6 +84,7 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
     maxBytes,
     maxRecords: request.maxRecords,
     watches: request.watches,
+    endsAtLimit: request.endsAtLimit,
     batchSize: request.batchSize,
     isRecordLimit: request.shareAcquireMode === shareAcquireModes.recordLimit,
     lend: (bytes: number) => connection.lendResponseBytes(bytes),

@@ -8,6 +8,7 @@
  *   share-consumers.ts    ShareFetch and ShareAcknowledge; share-sessions.ts; share-fetch.ts is the long poll
  *   dead-letters.ts       writes to a dead-letter topic
  *   delays.ts             the timers of jobs that wait for a retry
+ *   group-limits.ts       the pause, the rate and the limit of running jobs of a whole group
  *   job-survey.ts         counts and lists the unfinished jobs, for the console and the commands
  *   state-client.ts       calls the share coordinator, here or on another broker
  * On the leader of a partition of `__share_group_state`:

@@ -90,7 +90,7 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
     counts[name] += Math.max(0, rangeEnd - offset)
     if (isUnseen && offset < rangeEnd) isExact = false
   }
-  return { ...counts, isExact, endOffset, listed: Object.values(lists).flat() }
+  return { ...counts, isExact, endOffset, listed: Object.values(lists).flat(), kept: 0, dropped: 0 }
 }
 
 interface ReadBatch {

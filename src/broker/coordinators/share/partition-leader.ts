@@ -12,6 +12,7 @@ import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../../../storage
 import type { LedReplica } from '../../replication/index.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { Delays } from './delays.ts'
+import { GroupLimits } from './group-limits.ts'
 import type { ShareOptions } from './options.ts'
 import type { SharePartitionCounts, SharePartitionKey, ShareStateResult } from './ports.ts'
 import type { ShareProbe } from './probe.ts'
@@ -76,6 +77,7 @@ export class PartitionLeader {
   /** The acknowledgements that wait, by write id. */
   readonly #writeWaiters = new Map<number, Deferred<ShareStateResult>>()
   readonly #delays: Delays
+  readonly #limits: GroupLimits
   /** Set while a write waits for more jobs that are done. */
   #lingerTimer: Timer | undefined
   #lockTimer: { readonly dueMs: number; readonly timer: Timer } | undefined
@@ -108,6 +110,7 @@ export class PartitionLeader {
     this.#state = state
     this.#delays = new Delays(parts.ruleTime, parts.platform, () => this.#endDelays())
     this.#delays.wakeAt(state.nextDue)
+    this.#limits = new GroupLimits(parts.ruleTime, parts.platform, () => this.onChanged())
     parts.probe.countJobs(key.groupId, replica.topic, state.jobTotals, state.jobTotals)
     replica.watch('committed', this)
     replica.watch('stable', this)
@@ -121,6 +124,14 @@ export class PartitionLeader {
   /** True if a fetch may acquire something now. */
   get hasRecords(): boolean {
     return this.#nextRead(0) !== undefined
+  }
+
+  /** True if the group has its limit of running jobs here, and an acknowledgement of this member would make room. */
+  isHeldUpBy(memberId: string): boolean {
+    const { sharePartitionMaxRunning: maxRunning } = this.#settings
+    return (
+      maxRunning < Number.POSITIVE_INFINITY && this.#state.acquiredCount >= maxRunning && this.#state.isHolder(memberId)
+    )
   }
 
   /** Only for reading. */
@@ -140,6 +151,9 @@ export class PartitionLeader {
   get due(): UnfinishedRange[] {
     const { sharePartitionMaxRecordLocks, shareIsolationLevel } = this.#settings
     const { endOffset: firstOffset, unfinished } = this.#state
+    // The jobs of a group that is paused, or at a limit, wait for more than a consumer.
+    if (this.#limits.allowance(this.#settings, this.#state) === 0)
+      return unfinished.filter(({ state }) => state === 'acquired')
     const due = unfinished.filter(({ state }) => state !== 'postponed')
     const endOffset = this.#replica.endOffsetFor(shareIsolationLevel === 'read_committed' ? 'stable' : 'committed')
     const isEmpty = firstOffset === this.#emptyRead.fromOffset && endOffset === this.#emptyRead.endOffset
@@ -159,6 +173,12 @@ export class PartitionLeader {
       else if (!this.#isReading) this.calls.reset()
       this.#parts.onChange()
     })
+  }
+
+  /** The group may have been resumed, or have other limits. */
+  onSettingsChanged(): void {
+    this.#limits.cancelTimers()
+    this.onChanged()
   }
 
   /** Acquires records within the taker's budget, and adds them to `delivery`. Resolves with an error of the log, if any. */
@@ -202,9 +222,14 @@ export class PartitionLeader {
 
   #acquire({ memberId, budget }: Taker, read: ReadResult, next: NextRead, delivery: Delivery): Offset {
     const settings = this.#settings
+    // The group may have been paused during the read.
+    const allowance = this.#limits.allowance(settings, this.#state)
+    if (allowance === 0) return next.fromOffset
+    budget.records = Math.min(budget.records, allowance)
     const rules = {
       maxLocks: settings.sharePartitionMaxRecordLocks,
       deliveryCountLimit: settings.shareDeliveryCountLimit,
+      isLimited: allowance < Number.POSITIVE_INFINITY,
     }
     const { chunks, acquired, nextOffset } = selectRecords(this.#state, read, next.fromOffset, budget, rules)
     const [first] = batchesOf(read.chunks)
@@ -214,7 +239,10 @@ export class PartitionLeader {
     const deadlineMs = this.#lockEndMs(settings.shareRecordLockDurationMs)
     this.#state.acquire(acquired, memberId, nowMs, deadlineMs)
     for (const chunk of chunks) delivery.chunks.push(chunk)
-    for (const records of acquired) delivery.acquired.push(records)
+    for (const records of acquired) {
+      delivery.acquired.push(records)
+      this.#limits.onAcquired(settings, records.lastOffset - records.firstOffset + 1)
+    }
     if (acquired.length > 0) this.#expireAt(deadlineMs)
     if (this.#lingerTimer === undefined) void this.#write()
     return nextOffset
@@ -244,13 +272,14 @@ export class PartitionLeader {
   /** Undefined if nothing at or above `minOffset` can be acquired now. */
   #nextRead(minOffset: Offset): NextRead | undefined {
     if (this.#isReading || this.#isDownloading) return undefined
-    const { sharePartitionMaxRecordLocks, shareIsolationLevel } = this.#settings
+    const settings = this.#settings
+    const { sharePartitionMaxRecordLocks, shareIsolationLevel } = settings
     const isCommittedOnly = shareIsolationLevel === 'read_committed'
     const endOffset = this.#replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
     const fromOffset = this.#state.nextOffset(minOffset, sharePartitionMaxRecordLocks)
     if (fromOffset === undefined || fromOffset < minOffset || fromOffset >= endOffset) return undefined
     if (fromOffset === this.#emptyRead.fromOffset && endOffset === this.#emptyRead.endOffset) return undefined
-    return { fromOffset, endOffset, isCommittedOnly }
+    return this.#limits.allowance(settings, this.#state) > 0 ? { fromOffset, endOffset, isCommittedOnly } : undefined
   }
 
   /** Undefined if the records were deleted meanwhile, or have to be downloaded first. */
@@ -304,7 +333,7 @@ export class PartitionLeader {
     memberId: string,
     acknowledgements: readonly Acknowledgement[],
   ): ShareStateResult | Promise<ShareStateResult> {
-    const { shareRecordLockDurationMs, shareRenewAcknowledgeEnable } = this.#settings
+    const { shareRecordLockDurationMs, shareRenewAcknowledgeEnable, sharePartitionMaxRunning } = this.#settings
     const isRenewal = (type: number) => type === acknowledgeTypes.renew
     const renews = acknowledgements.some((each) => each.acknowledgeTypes.some(isRenewal))
     if (renews && !shareRenewAcknowledgeEnable) {
@@ -321,6 +350,7 @@ export class PartitionLeader {
     if (renews) this.#expireAt(deadlineMs)
     const outcomes = acknowledgements.filter((each) => !each.acknowledgeTypes.every(isRenewal))
     if (outcomes.length === 0) return stored
+    if (sharePartitionMaxRunning < Number.POSITIVE_INFINITY) this.onChanged()
     if (outcomes.some(({ job }) => job && job.delayMs > 0)) this.#delays.wakeAt(this.#state.nextDue)
     const areDone = outcomes.every(({ job }) => job?.outcome === jobOutcomes.done.id)
     if (!areDone || this.#state.unstoredCount > maxUnstoredJobs) return this.#whenStored()
@@ -352,6 +382,7 @@ export class PartitionLeader {
     this.#lockTimer?.timer.cancel()
     this.#lingerTimer?.cancel()
     this.#delays.cancel()
+    this.#limits.cancelTimers()
     this.calls.reset()
     for (const waiter of this.#writeWaiters.values()) waiter.resolve(notLeader)
     this.#writeWaiters.clear()

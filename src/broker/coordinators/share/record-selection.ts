@@ -40,9 +40,11 @@ export function selectRecords(
   read: Pick<ReadResult, 'chunks' | 'abortedTransactions'>,
   fromOffset: Offset,
   budget: ResponseBudget,
-  rules: { readonly maxLocks: number; readonly deliveryCountLimit: number },
+  rules: { readonly maxLocks: number; readonly deliveryCountLimit: number; readonly isLimited?: boolean },
 ): Delivery & { readonly nextOffset: Offset } {
-  const { records, isEmpty, isStrict } = budget
+  const { records, isEmpty } = budget
+  // The limits of a group also hold for a client that asks for whole batches.
+  const isStrict = budget.isStrict || rules.isLimited === true
   const { maxLocks, deliveryCountLimit } = rules
   const allowance: Allowance = { records, isEmpty, isStrict, locks: state.room(maxLocks), deliveryCountLimit }
   const isAborted = abortedTest(read)

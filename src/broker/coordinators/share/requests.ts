@@ -25,6 +25,8 @@ export interface FetchRequest extends AcknowledgeRequest {
   readonly maxRecords: number
   /** Waits for records without acquiring them. */
   readonly watches?: boolean
+  /** Does not wait while the member's own locks keep the group at its limit of running jobs. */
+  readonly endsAtLimit?: boolean
   readonly batchSize: number
   /** `maxRecords` is not rounded up to whole batches. */
   readonly isRecordLimit: boolean
@@ -48,6 +50,8 @@ export type ShareAnswer = ShareStateResult<{
   readonly partitions: readonly PartitionAnswer[]
   /** Another fetch is likely to get records. */
   readonly hasRecords?: boolean
+  /** The fetch has ended because of `endsAtLimit`. */
+  readonly isAtLimit?: boolean
   /** Call it once the records are written to the connection. */
   release(): void
 }>

@@ -72,7 +72,7 @@ export class ShareConsumers {
       else if (partition.reported !== 'NONE') entryOf(answers, partition.key)
       partition.reported = typeof result === 'string' ? result : 'NONE'
     }
-    return answerOf(answers, () => fetch.release(), fetch.hasRecords)
+    return answerOf(answers, fetch)
   }
 
   /** Call when all sessions are closed. */
@@ -220,6 +220,7 @@ function entryOf(answers: Answers, { topicId, partition }: { topicId: Uuid; part
   return entry
 }
 
-function answerOf(answers: Answers, release: () => void = () => undefined, hasRecords = false): ShareAnswer {
-  return { ok: true, partitions: [...answers.values()], hasRecords, release }
+function answerOf(answers: Answers, fetch?: ShareFetch): ShareAnswer {
+  const { hasRecords = false, isAtLimit = false } = fetch ?? {}
+  return { ok: true, partitions: [...answers.values()], hasRecords, isAtLimit, release: () => fetch?.release() }
 }

@@ -25,6 +25,8 @@ export class ShareFetch implements Taker {
   readonly reads: ReadResult[] = []
   /** The records or the error of each partition that has one. */
   readonly results = new Map<SessionPartition, Delivery | ErrorName>()
+  /** See `FetchRequest.endsAtLimit`. */
+  isAtLimit = false
   readonly #parts: FetchParts
   readonly #request: FetchRequest
   readonly #session: ShareSession
@@ -72,6 +74,10 @@ export class ShareFetch implements Taker {
         if (this.#request.watches !== true) this.#session.endCall()
         const hasOnlyErrors = this.results.size === this.#partitions.length
         if (!this.budget.isEmpty || this.budget.isThrottled || this.#mustAnswer || hasOnlyErrors) return
+        // The member's next acknowledgement would wait behind this request, and keep the whole group waiting.
+        this.isAtLimit =
+          this.#request.endsAtLimit === true && ready.some(({ leader }) => leader?.isHeldUpBy(this.memberId))
+        if (this.isAtLimit) return
         const waitMs = this.#opening.size > 0 ? Math.max(maxWaitMs, loadWaitMs) : maxWaitMs
         const leftMs = startedMs + waitMs - clock.monotonic()
         if (leftMs <= 0 && isDue) return

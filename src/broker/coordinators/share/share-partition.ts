@@ -194,6 +194,10 @@ export class SharePartition {
     return this.#count(({ state }) => state === 'acquired')
   }
 
+  isHolder(memberId: string): boolean {
+    return this.#ranges.some(({ state, holder }) => state === 'acquired' && holder === memberId)
+  }
+
   /** The offsets in the window whose end is stored. */
   get finishedCount(): number {
     return this.#count(({ state, writeId }) => state === 'finished' && writeId === 0)

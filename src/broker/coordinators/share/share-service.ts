@@ -161,6 +161,10 @@ export class ShareService implements ShareObserver {
     return () => this.#listeners.delete(listener)
   }
 
+  onSettingsChanged(groupId: string): void {
+    for (const leader of this.#parts?.leaders.ofGroup(groupId) ?? []) leader.onSettingsChanged()
+  }
+
   forgetAll(): void {
     this.#parts?.forget()
   }

@@ -15,6 +15,16 @@ export const scheduleMetrics: Sections = {
       'Records delivered in this leader epoch.',
       probed('schedule-delivered', labels),
     ),
+    counter(
+      'rookery_schedule_dropped_duplicates_total',
+      'Unique jobs that were dropped in this leader epoch, because their id was held.',
+      probed('schedule-dropped', labels),
+    ),
+    gauge(
+      'rookery_schedule_kept_records',
+      'Kept records, such as the holds of unique jobs and the states of tracked ones. schedule.max.kept limits them.',
+      probed('schedule-kept', labels),
+    ),
     gauge(
       'rookery_schedule_lateness_seconds',
       'How long the oldest due record has waited. Undeliverable records do not count.',

@@ -69,6 +69,7 @@ interface Coordinators {
   /** Sends a request that another broker relays through this one. */
   readonly askDirectly: Brokers['ask']
   readonly mayCoordinate: ApiServices['mayCoordinate']
+  readonly proveLeadership: NonNullable<ApiServices['scheduleLookups']>['proveLeadership']
   stop(): void
 }
 
@@ -192,6 +193,9 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     writeTimeoutMs: values.offsetsCommitTimeoutMs,
     wasDeleted: (topicId) => wasDeleted(coordination.image, topicId),
   })
+  coordination.onMetadata(({ changedConfigs }) => {
+    for (const groupId of changedConfigs.groups) share.onSettingsChanged(groupId)
+  })
   const byTopic = new Map<string, Coordinator>([
     [offsetsTopic, groups],
     [transactionsTopic, transactions],
@@ -217,6 +221,12 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     scheduleCall: scheduleCallOf({ ...options, brokers, transactions }),
     askDirectly: (...request) => links.ask(...request),
     mayCoordinate: async (partition, leaderEpoch) => !isCutOff() || (await proofs.prove(partition, leaderEpoch)),
+    async proveLeadership(target, leaderEpoch) {
+      if (replicas.hosted(target.topic, target.partition)?.partition) return await proofs.prove(target, leaderEpoch)
+      // The replica belongs to another thread, so only the quorum can tell.
+      if (!(await coordination.catchUp())) return false
+      return coordination.image.topics.byName(target.topic)?.partitions[target.partition]?.leaderEpoch === leaderEpoch
+    },
     stop() {
       proofs.stop()
       for (const coordinator of byTopic.values()) coordinator.stop()

@@ -10,19 +10,16 @@ import {
 import { messageOf } from '../../../foundation/base/index.ts'
 import type { ParsedConfig } from '../../../foundation/config/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
+import { isOnlyNode } from '../../api/index.ts'
 
 /** Turns new features on for a single node with data from an older release. In a cluster the operator does that. */
 export async function maybeUpgradeFeatures(
-  { nodeId, roles, zookeeper }: ParsedConfig,
+  config: ParsedConfig,
   coordination: Coordination,
   logger: Logger,
 ): Promise<void> {
   const { image } = coordination
-  const hasOthers =
-    !roles.controller ||
-    image.cluster.size > 1 ||
-    [...image.cluster.controllers()].some(({ controllerId }) => controllerId !== nodeId)
-  if (hasOthers || zookeeper !== undefined) return
+  if (!isOnlyNode(config, image) || config.zookeeper !== undefined) return
   const upgrade = async (subject: string, { feature, latest: level }: { feature: string; latest: number }) => {
     const result = await coordination.admin
       .updateFeatures([{ feature, level, upgradeType: 'upgrade' }], { timeoutMs: 10_000 })
@@ -37,7 +34,9 @@ export async function maybeUpgradeFeatures(
   }
   if (levelOf(groupVersion) === 0) await upgrade('consumer groups', groupVersion)
   if (levelOf(shareVersion) === 0) await upgrade('share groups', shareVersion)
-  if (levelOf(scheduleVersion) === 0) await upgrade('schedule topics', scheduleVersion)
+  // The next level waits for its first use: see `ensureJobIds`.
+  const deliveries = { ...scheduleVersion, latest: scheduleVersion.deliveries }
+  if (levelOf(scheduleVersion) === 0) await upgrade('schedule topics', deliveries)
 }
 
 /** Names an upgrade of metadata.version in the log. */

@@ -147,6 +147,7 @@ class DataThread {
       describeDirectories: () => this.#describeDirectories(),
       describeTieredReplicas: () => this.#tiering?.describeReplicas() ?? [],
       surveySchedule: async (...input) => await this.#parts?.schedules.survey(...input),
+      lookUpJobs: async (...input) => await this.#parts?.schedules.lookUp(...input),
       measure: () => this.#measure(),
       reportLoad: () => this.#plane?.listeners.load.report(),
       takeLongestSyncMs: () => this.#base.scheduler.watch?.takeLongestMs() ?? 0,

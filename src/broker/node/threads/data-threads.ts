@@ -244,6 +244,11 @@ export class DataThreads implements NodeThreads {
     return surveys.find((survey) => survey !== undefined)
   }
 
+  readonly lookUpJobs: NodeThreads['lookUpJobs'] = async (...input) => {
+    const answers = await Promise.all(this.#others.map((other) => other.call('lookUpJobs', ...input)))
+    return answers.find((answer) => answer !== undefined)
+  }
+
   async whenOpened(): Promise<void> {
     await Promise.all(this.#others.map((other) => other.call('whenOpened')))
   }

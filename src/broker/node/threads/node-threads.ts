@@ -48,6 +48,7 @@ export interface NodeThreads {
   steerClients(order: SteeringOrder): void
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
   readonly surveySchedule: ScheduleHost['survey']
+  readonly lookUpJobs: ScheduleHost['lookUp']
   whenOpened(): Promise<void>
   releaseUnassigned(): Promise<void>
   reloadCertificates(): Promise<void>

@@ -56,6 +56,7 @@ export class SingleThread implements NodeThreads {
   readonly steerClients = (): void => undefined
   readonly describeTieredReplicas = async () => []
   readonly surveySchedule = async () => undefined
+  readonly lookUpJobs = async () => undefined
   readonly openDataPlanes = nothingToDo
   readonly whenOpened = nothingToDo
   readonly releaseUnassigned = nothingToDo

@@ -111,6 +111,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 're
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   describeTieredReplicas(): readonly TieredReplicaInfo[]
   readonly surveySchedule: ScheduleHost['survey']
+  readonly lookUpJobs: ScheduleHost['lookUp']
   measure(): MetricValues
   reportLoad(): LoopReport | undefined
   /** See `SyncWatch`. The response also shows that the thread doesn't hang. */

@@ -1,5 +1,5 @@
 import type { BrokerId } from '../../../foundation/base/index.ts'
-import { jsonKeyOf, topicNameError } from '../../../foundation/base/index.ts'
+import { groupLimitKeys, jsonKeyOf, topicNameError } from '../../../foundation/base/index.ts'
 import {
   tieringGenerationKey,
   topicStateOf,
@@ -10,6 +10,7 @@ import { stringSizeFault } from '../../../foundation/protocol/index.ts'
 import {
   endsTiering,
   groupSettingsFault,
+  jobIdsFault,
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
@@ -228,7 +229,11 @@ function groupRefusal(
   if (groupId === '') return invalid('Group configs need a group id')
   const idFault = stringSizeFault('The group id', groupId)
   if (idFault !== undefined) return invalid(idFault)
-  const fault = rules.groupFault(configs, image.configs.of('group', groupId))
+  const before = image.configs.of('group', groupId)
+  const limits = Object.values(groupLimitKeys).some((key) => configs.has(key) && configs.get(key) !== before.get(key))
+  const limitFault = limits ? jobIdsFault(image) : undefined
+  if (limitFault !== undefined) return refuse('invalid-config', limitFault)
+  const fault = rules.groupFault(configs, before)
   return fault === undefined ? undefined : refuse('invalid-config', fault.message)
 }
 

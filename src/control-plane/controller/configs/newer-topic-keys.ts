@@ -1,4 +1,4 @@
-import { type MetadataImage, metadataVersion, type SupportedFeature } from '../../metadata/index.ts'
+import { type MetadataImage, metadataVersion, type SupportedFeature, scheduleVersion } from '../../metadata/index.ts'
 
 /**
  * The topic settings that the first release did not know, each with the highest `metadata.version` of the first release that
@@ -24,14 +24,18 @@ export const newerTopicKeys: ReadonlyMap<string, number> = new Map([
   ['max.decompressed.message.bytes', 5],
 ])
 
+/** The same for later settings, whose release shows only in its highest `schedule.version`. */
+export const newerScheduleKeys: ReadonlyMap<string, number> = new Map([['schedule.max.kept', scheduleVersion.jobIds]])
+
 /**
  * The reason to refuse these topic settings, if a broker is too old for one. It would ignore the setting, and as the controller
  * it would refuse every change of the topic.
  */
 export function newerKeyFault({ cluster }: MetadataImage, keys: Iterable<string>): string | undefined {
   for (const key of keys) {
-    const level = newerTopicKeys.get(key) ?? 0
-    const isTooOld = ({ name, maxLevel }: SupportedFeature) => name === metadataVersion.feature && maxLevel < level
+    const { feature } = newerScheduleKeys.has(key) ? scheduleVersion : metadataVersion
+    const level = newerScheduleKeys.get(key) ?? newerTopicKeys.get(key) ?? 0
+    const isTooOld = ({ name, maxLevel }: SupportedFeature) => name === feature && maxLevel < level
     const old = level === 0 ? undefined : [...cluster.brokers()].find(({ features }) => features.some(isTooOld))
     if (old !== undefined) return `Broker ${old.brokerId} runs a release that does not know ${key}: upgrade it first`
   }

@@ -176,9 +176,9 @@ export class Ensemble {
     const layout = await session.getData(paths.layout)
     if (!layout?.data?.length) return undefined
     const { version } = parseLayout(paths.layout, layout)
-    if (version > layouts.tiered) {
+    if (version > layouts.jobIds) {
       throw refusal(
-        `${this.#name} has layout ${version} in ${paths.layout}, from a newer Rookery; this one reads up to ${layouts.tiered}`,
+        `${this.#name} has layout ${version} in ${paths.layout}, from a newer Rookery; this one reads up to ${layouts.jobIds}`,
       )
     }
     return parseClusterId(paths.clusterId, await session.getData(paths.clusterId)).id

@@ -17,9 +17,11 @@ import type { OperationGroup } from './fenced-writer.ts'
 import { remove, stateCreation, topicDeletion } from './znode-operations.ts'
 import {
   defaultEntity,
+  layouts,
   type PartitionState,
   parseClusterId,
   parseConfigs,
+  parseLayout,
   parseProducerIds,
   parseRun,
   parseState,
@@ -43,16 +45,21 @@ const featureLevels: readonly MetadataRecord[] = [
 
 const tieringLevel: MetadataRecord = { type: 'FeatureLevel', name: tieredStorageVersion.feature, level: 1 }
 
-/** The new groups and schedules are on from the first election at which every registered broker supports them. */
-function groupFeatureLevels(runs: readonly BrokerImage[]): MetadataRecord[] {
-  return [groupVersion, shareVersion, scheduleVersion]
+/**
+ * The new groups and schedules are on from the first election at which every registered broker supports them. The second level
+ * of schedules waits for its first use, so that a cluster can go back to a release without it until then.
+ */
+function groupFeatureLevels(runs: readonly BrokerImage[], layout: number): MetadataRecord[] {
+  const scheduleLevel = layout >= layouts.jobIds ? scheduleVersion.jobIds : scheduleVersion.deliveries
+  return [groupVersion, shareVersion, { ...scheduleVersion, latest: scheduleLevel }]
     .filter(({ feature }) => runs.every(({ features }) => features.some(({ name }) => name === feature)))
     .map(({ feature, latest }) => ({ type: 'FeatureLevel', name: feature, level: latest }))
 }
 
 /** Reads all metadata with pipelined requests, and writes nothing. Throws `ZnodeError` or `ZooKeeperError`. */
 export async function loadZnodes(session: ZooKeeperSession, controllerEpoch: number): Promise<LoadedZnodes> {
-  const [clusterId, runs, brokerConfigs, groupConfigs, producerIds] = await Promise.all([
+  const [layout, clusterId, runs, brokerConfigs, groupConfigs, producerIds] = await Promise.all([
+    read(session, paths.layout, parseLayout),
     read(session, paths.clusterId, parseClusterId),
     eachChild(session, paths.runs, (id) => read(session, paths.run(id), parseRun)),
     eachChild(session, paths.brokerConfigs, (name) => loadBrokerConfig(session, name)),
@@ -70,7 +77,7 @@ export async function loadZnodes(session: ZooKeeperSession, controllerEpoch: num
   return {
     records: [
       ...featureLevels,
-      ...groupFeatureLevels(runs),
+      ...groupFeatureLevels(runs, layout.version),
       ...(topics.some(({ isTiered }) => isTiered) ? [tieringLevel] : []),
       { type: 'ClusterId', clusterId: clusterId.id },
       ...runs.flatMap(runRecords),

@@ -5,6 +5,7 @@ import {
   type MetadataImage,
   type MetadataRecord,
   type PartitionImage,
+  scheduleVersion,
   type TopicImage,
   tieredStorageVersion,
 } from '../../metadata/index.ts'
@@ -33,11 +34,10 @@ export function* operationsOf(
   image: MetadataImage,
 ): Generator<OperationGroup> {
   const { base } = delta
-  // The level of tiered storage follows from the settings of the topics.
-  const hasLevel = records.some((each) => each.type === 'FeatureLevel' && each.name !== tieredStorageVersion.feature)
+  const hasLevel = records.some((each) => each.type === 'FeatureLevel' && !featuresInLayout.has(each.name))
   assert(!hasLevel && image.security === base.security, 'every change has a znode')
-  const [wasTiered, isTiered] = [base, image].map(({ features }) => features.has(tieredStorageVersion.feature))
-  if (isTiered && !wasTiered) yield [setData(paths.layout, json({ version: layouts.tiered }))]
+  const [oldLayout, layout] = [layoutOf(base), layoutOf(image)]
+  if (layout > oldLayout) yield [setData(paths.layout, json({ version: layout }))]
   const brokerConfigs = [...delta.changedConfigs.brokers]
   const history = brokerConfigs.filter(isHistoryResource).flatMap((name) => brokerConfigChange(name, base, image))
   if (delta.deletedTopics.size > 0) yield history
@@ -54,7 +54,7 @@ export function* operationsOf(
     yield* partitionChanges(before, topic, [...partitions], image.term)
   }
   if (delta.deletedTopics.size === 0) yield history
-  if (wasTiered && !isTiered) yield [setData(paths.layout, json({ version: layouts.plain }))]
+  if (layout < oldLayout) yield [setData(paths.layout, json({ version: layout }))]
   const block = records.findLast((record) => record.type === 'ProducerIds')
   if (block !== undefined) {
     yield [setData(paths.producerIds, producerIdsData(block.brokerId, base.nextProducerId, image.nextProducerId))]
@@ -63,6 +63,14 @@ export function* operationsOf(
     const run = image.cluster.broker(brokerId)
     yield replacement(paths.run(brokerId), base.cluster.broker(brokerId) !== undefined, run && json(run))
   }
+}
+
+/** Only the levels of these features can change. */
+const featuresInLayout: ReadonlySet<string> = new Set([tieredStorageVersion.feature, scheduleVersion.feature])
+
+function layoutOf({ features }: MetadataImage): number {
+  if ((features.get(scheduleVersion.feature) ?? 0) >= scheduleVersion.jobIds) return layouts.jobIds
+  return features.has(tieredStorageVersion.feature) ? layouts.tiered : layouts.plain
 }
 
 /** Deletes a topic that is marked in /admin/delete_topics, and last the mark. */

@@ -81,8 +81,11 @@ function parser<Content>(expected: string, shape: Shape): (path: string, znode: 
 
 const ids = arrayOf(whole)
 
-/** A cluster has the second layout while a topic is tiered, so that older releases refuse it. */
-export const layouts = { plain: 1, tiered: 2 } as const
+/**
+ * Older releases refuse a later layout. A cluster has the second while a topic is tiered. It has the third for good once
+ * `schedule.version` is 2, and that is how this level is stored.
+ */
+export const layouts = { plain: 1, tiered: 2, jobIds: 3 } as const
 
 export const parseLayout = parser<{ version: number }>('a version', struct({ version: whole }))
 export const parseClusterId = parser<{ id: string }>('a cluster id', struct({ id: text }))

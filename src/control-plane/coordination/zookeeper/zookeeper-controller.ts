@@ -19,7 +19,7 @@ import {
   electMissingLeaders,
   fenceBroker,
 } from '../../controller/index.ts'
-import { imageOfSnapshot, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
+import { imageOfSnapshot, type MetadataImage, type MetadataRecord, scheduleVersion } from '../../metadata/index.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import { AdminZnodes } from './admin-znodes.ts'
 import { FencedWriter, type Mandate } from './fenced-writer.ts'
@@ -100,9 +100,14 @@ export class ZooKeeperController implements ControllerChannel {
     alterConfigs: (request, active) => askIfStorable(active, this.#writer.limit, 'alterConfigs', request),
     alterPartitionReassignments: (request, active) =>
       askIfStorable(active, this.#writer.limit, 'alterPartitionReassignments', request),
-    updateFeatures: ({ updates }, active) => {
-      const changed = updates.find(({ feature, level }) => (active.loop.head?.features.get(feature) ?? 0) !== level)
-      if (changed === undefined) return answered({ ok: true })
+    updateFeatures: (request, active) => {
+      const levelOf = (feature: string) => active.loop.head?.features.get(feature) ?? 0
+      const changes = request.updates.filter(({ feature, level }) => levelOf(feature) !== level)
+      if (changes.length === 0) return answered({ ok: true })
+      const changed = changes.find(
+        ({ feature, level }) => feature !== scheduleVersion.feature || level !== scheduleVersion.jobIds,
+      )
+      if (changed === undefined) return active.ask('updateFeatures', request)
       const message = 'Feature levels are fixed with coordination=zookeeper'
       return answered({ ok: false, feature: changed.feature, reason: 'invalid-update-version', message })
     },

@@ -1,6 +1,6 @@
-import { isLegalTopicName } from '../../base/index.ts'
+import { groupLimitKeys, isLegalTopicName, minGroupRate } from '../../base/index.ts'
 import { groupProtocolKeys } from './group-protocol-keys.ts'
-import { type AnyKey, boolean, custom, declareKeys, enumOf, type Key } from './keys.ts'
+import { type AnyKey, boolean, custom, declareKeys, double, enumOf, int, type Key } from './keys.ts'
 
 /** The broker key that supplies a group key's default, and the two that limit its value. */
 interface BrokerKeysOfGroupKey {
@@ -47,7 +47,30 @@ export const groupKeys = declareKeys({
     oneOf: ['read_committed', 'read_uncommitted'],
     doc: 'With read_committed, a share group gets no records of open or aborted transactions',
   }),
+  shareLimitedPartitions: int(groupLimitKeys.partitions, {
+    default: 1,
+    min: 1,
+    role: 'setting',
+    doc: 'The number of partitions for which the two limits of a partition were chosen. rookery doctor warns if the group reads more',
+  }),
+  sharePartitionMaxRate: double(groupLimitKeys.rate, {
+    default: Number.MAX_VALUE,
+    min: minGroupRate,
+    role: 'setting',
+    doc: 'The most records that a partition hands out to the whole group in a second',
+  }),
   sharePartitionMaxRecordLocks: inheriting(groupProtocolKeys.groupSharePartitionMaxRecordLocks),
+  sharePartitionMaxRunning: int(groupLimitKeys.running, {
+    default: 2_147_483_647,
+    min: 1,
+    role: 'setting',
+    doc: 'A partition hands out no record while the group has locked this many',
+  }),
+  sharePaused: boolean(groupLimitKeys.paused, {
+    default: false,
+    role: 'setting',
+    doc: 'The partitions hand out no record to the group. Its members can still finish those that they have',
+  }),
   shareRecordLockDurationMs: inheriting(groupProtocolKeys.groupShareRecordLockDurationMs),
   shareRenewAcknowledgeEnable: boolean('share.renew.acknowledge.enable', {
     default: true,

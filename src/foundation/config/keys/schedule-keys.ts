@@ -25,6 +25,13 @@ export const scheduleTopicKeys = {
     role: 'setting',
     doc: 'A partition of a schedule topic with this many pending ids rejects new ones. An id takes about 90 bytes of memory on the leader',
   }),
+  scheduleMaxKept: int('schedule.max.kept', {
+    default: 2_000_000,
+    min: 1,
+    max: 10_000_000,
+    role: 'setting',
+    doc: 'A schedule topic with this many kept records rejects new unique and tracked jobs. It rejects new kept records at twice as many. One takes about 90 bytes of memory on the leader',
+  }),
 }
 
 /** The transactional id with which the leader of a schedule partition delivers. */

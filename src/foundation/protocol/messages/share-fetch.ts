@@ -37,6 +37,8 @@ export const ShareFetchRequest = request({
     runsJobs: boolean({ default: false, tag: 10_000 }),
     /** Only Rookery has it. The request acquires nothing, and ends when there are records for this member to fetch. */
     watches: boolean({ default: false, tag: 10_001 }),
+    /** Only Rookery has it. The request ends at once if the member's own locks keep the group at its limit of running jobs. */
+    endsAtLimit: boolean({ default: false, tag: 10_002 }),
   },
 })
 export type ShareFetchRequest = MessageType<typeof ShareFetchRequest>
@@ -69,6 +71,8 @@ export const ShareFetchResponse = response({
     jobs: struct({ deliveryLimit: int16(), nowMs: int64() }, { nullable: true, default: null, tag: 10_000 }),
     /** Only Rookery has it, and so says that it knows `watches`. `hasRecords`: another fetch is likely to get some. */
     watch: struct({ hasRecords: boolean() }, { nullable: true, default: null, tag: 10_001 }),
+    /** Only Rookery has it. The request has ended early because of `endsAtLimit`. */
+    isAtLimit: boolean({ default: false, tag: 10_002 }),
   },
 })
 export type ShareFetchResponse = MessageType<typeof ShareFetchResponse>

@@ -33,6 +33,9 @@ const jobs = struct(
       /** The time since a running job was locked. */
       runningMs: int64({ default: -1, tag: 10_000 }),
     }),
+    /** Of a schedule partition: its kept records, and the duplicates of unique jobs that this leader has dropped. */
+    kept: int64({ default: 0, tag: 10_000 }),
+    dropped: int64({ default: 0, tag: 10_001 }),
   },
   { nullable: true, default: null, tag: 10_001 },
 )
@@ -45,6 +48,54 @@ const progress = struct(
   { done: int64(), failed: int64(), longestLockMs: int64() },
   { nullable: true, default: null, tag: 10_002 },
 )
+
+/** Only Rookery has it. Asks the leader of a schedule topic with one partition for some of its records. */
+const jobLookups = struct(
+  {
+    topicName: string(),
+    /** The offset of the caller's last write, which the answer must include. With -1 it includes every acknowledged write. */
+    afterOffset: int64(),
+    /** The records of one lookup are read at one instant. */
+    lookups: array({
+      /** The id of a pending record, or null. */
+      id: optionalText,
+      /** The keys of kept records, without their first byte. */
+      keptNames: arrayOf(string()),
+    }),
+  },
+  { nullable: true, default: null, tag: 10_002 },
+)
+export type JobLookups = NonNullable<DescribeShareGroupOffsetsRequest['jobLookups']>
+
+const foundJobs = struct(
+  {
+    ...error,
+    /** The longest time for which the target may keep a job that has not run, or -1 if it has no limit. */
+    maxJobAgeMs: int64(),
+    /** In the order of the request. */
+    lookups: array({
+      /** False if the caller must ask again. A transaction may be open, or the response was full. */
+      isAnswered: boolean(),
+      /** The leader's time, by which kept records have expired. */
+      nowMs: int64(),
+      pending: struct(
+        {
+          /** -1 if the record has no valid time. */
+          dueMs: int64(),
+          /** It is due, and nothing is known that would keep it from its target. */
+          isOnItsWay: boolean(),
+          /** The header `jobHeaders.terms`. */
+          terms: optionalText,
+        },
+        { nullable: true, default: null },
+      ),
+      /** Those that exist. `index` is the place of the name in the request. */
+      kept: array({ index: int32(), untilMs: int64(), value: bytes() }),
+    }),
+  },
+  { nullable: true, default: null, tag: 10_000 },
+)
+export type FoundJobs = NonNullable<DescribeShareGroupOffsetsResponse['foundJobs']>
 
 export const DescribeShareGroupOffsetsRequest = request({
   apiKey: 90,
@@ -61,6 +112,7 @@ export const DescribeShareGroupOffsetsRequest = request({
     asksLeader: boolean({ default: false, tag: 10_000 }),
     /** With `asksLeader`, asks for `jobs` too, with at most this many of each state in the list. */
     maxListedJobs: int32({ default: -1, tag: 10_001 }),
+    jobLookups,
   },
 })
 export type DescribeShareGroupOffsetsRequest = MessageType<typeof DescribeShareGroupOffsetsRequest>
@@ -91,6 +143,7 @@ export const DescribeShareGroupOffsetsResponse = response({
       }),
       ...error,
     }),
+    foundJobs,
   },
 })
 export type DescribeShareGroupOffsetsResponse = MessageType<typeof DescribeShareGroupOffsetsResponse>

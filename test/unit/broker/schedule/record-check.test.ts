@@ -6,13 +6,16 @@ import { HeapBudget, Pacer } from '../../../../src/foundation/platform/index.ts'
 import type { KafkaRecord } from '../../../../src/foundation/protocol/index.ts'
 import { ManualTime } from '../coordinators/runtime/support.ts'
 
+const noneKept = { maxKept: 100, keptCount: 0, keeps: () => false }
+
 test('full memory, unlike a full heap, refuses new ids, but no replacement or cancellation', async () => {
   const time = new ManualTime()
   const heap = new HeapBudget({ memory: { threadBytes: 1e6, processBytes: 1e6, totalBytes: 4e6 }, clock: time })
   const options = {
     repeats: new Repeats(),
     pace: new Pacer({ clock: time, timers: time }),
-    capacity: { maxPending: 100, room: 99, has: (key: Buffer) => key.toString() === 'pending' },
+    capacity: { ...noneKept, maxPending: 100, room: 99, has: (key: Buffer) => key.toString() === 'pending' },
+    keptFault: async () => undefined,
     heap,
     client: { principal: 'User:a', address: '10.0.0.1', clientId: null },
   }

@@ -18,6 +18,10 @@ const faultOf = (own: Record<string, string>, before = {}, file = '') =>
 describe('the settings of a group', () => {
   test("are Kafka's defaults if nothing is set", () => {
     expect(settingsOf({})).toEqual({
+      sharePaused: false,
+      sharePartitionMaxRate: Number.POSITIVE_INFINITY,
+      sharePartitionMaxRunning: Number.POSITIVE_INFINITY,
+      shareLimitedPartitions: 1,
       consumerHeartbeatIntervalMs: 5000,
       consumerSessionTimeoutMs: 45_000,
       consumerAssignmentIntervalMs: 1000,

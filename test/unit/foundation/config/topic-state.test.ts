@@ -27,7 +27,14 @@ const kafkaGroupKeys = [
   'share.session.timeout.ms',
 ]
 
-/** Each key that Kafka lacks, with a value. */
+const ownGroupKeys = [
+  'share.paused',
+  'share.partition.max.rate',
+  'share.partition.max.running',
+  'share.limited.partitions',
+]
+
+/** Each topic key that Kafka lacks, with a value. */
 const roles = {
   setting: {
     'confluent.key.schema.validation': 'false',
@@ -35,6 +42,7 @@ const roles = {
     'schedule.target': 'jobs',
     'schedule.paused': 'true',
     'schedule.max.pending': '5',
+    'schedule.max.kept': '5',
   },
   state: {
     'schema.registry.store': 'false',
@@ -52,7 +60,8 @@ test('exactly the topic and group keys that Kafka lacks have a role', () => {
   const ofKafka = new Set([...facts.topic.map(({ name }) => name), ...kafkaGroupKeys])
   for (const { name, role } of [...Object.values<AnyKey>(topicKeys), ...Object.values<AnyKey>(groupKeys)]) {
     expect(role === undefined, name).toBe(ofKafka.has(name) || sinceKafka44.test(name))
-    expect(role, name).toBe(Object.entries(roles).find(([, keys]) => name in keys)?.[0])
+    const expected = Object.entries(roles).find(([, keys]) => name in keys)?.[0]
+    expect(role, name).toBe(ownGroupKeys.includes(name) ? 'setting' : expected)
   }
 })
 

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest'
-import { newerTopicKeys } from '../../../../../src/control-plane/controller/configs/newer-topic-keys.ts'
+import {
+  newerScheduleKeys,
+  newerTopicKeys,
+} from '../../../../../src/control-plane/controller/configs/newer-topic-keys.ts'
 import { alterConfigs } from '../../../../../src/control-plane/controller/index.ts'
 import type { MetadataRecord } from '../../../../../src/control-plane/metadata/index.ts'
 import { topicKeys, validateTopicOverrides } from '../../../../../src/foundation/config/index.ts'
@@ -7,7 +10,10 @@ import { imageOf, registration, topicRecords, uuid } from '../../metadata/suppor
 import { anyConfig, settings } from '../support.ts'
 
 function alter(key: string, maxLevel: number, ...records: MetadataRecord[]) {
-  const broker = { ...registration(1), features: [{ name: 'metadata.version', minLevel: 1, maxLevel }] }
+  const broker = {
+    ...registration(1),
+    features: ['metadata.version', 'schedule.version'].map((name) => ({ name, minLevel: 1, maxLevel })),
+  }
   const image = imageOf(broker, ...topicRecords('orders', uuid(1), [[1]]), ...records)
   const request = {
     resourceType: 'topic',
@@ -23,6 +29,8 @@ test('a topic setting is refused while a broker runs a release that does not kno
   expect(alter('remote.copy.lag.ms', 4)).toMatchObject({ message: expect.stringContaining('Broker 1 runs a release') })
   expect(alter('remote.copy.lag.ms', 5)).toEqual({ ok: true })
   expect(alter('retention.ms', 4)).toEqual({ ok: true })
+  expect(alter('schedule.max.kept', 1)).toMatchObject({ message: expect.stringContaining('Broker 1 runs a release') })
+  expect(alter('schedule.max.kept', 2)).toEqual({ ok: true })
 })
 
 test('a setting that a later release has stored blocks no other change', () => {
@@ -38,5 +46,7 @@ test('a setting that a later release has stored blocks no other change', () => {
 })
 
 test('every topic setting is one of the first release, or has an entry in newerTopicKeys', () => {
-  expect(Object.values(topicKeys).filter(({ name }) => !newerTopicKeys.has(name))).toHaveLength(34)
+  expect(
+    Object.values(topicKeys).filter(({ name }) => !newerTopicKeys.has(name) && !newerScheduleKeys.has(name)),
+  ).toHaveLength(34)
 })

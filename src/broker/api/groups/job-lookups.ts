@@ -1,0 +1,50 @@
+import { lookupLimits, severalPartitionsFault } from '../../../foundation/base/index.ts'
+import { isUnpromotedCopy, scheduleTargetOf } from '../../../foundation/config/index.ts'
+import { ErrorCode, type FoundJobs, type JobLookups } from '../../../foundation/protocol/index.ts'
+import type { RequestContext } from '../api.ts'
+import { errorMessageOf } from '../errors.ts'
+
+/**
+ * Finds pending and kept records of a schedule topic. It needs Read on that topic, and no group.
+ *
+ * A former leader that has not heard of its successor would say that a finished job still runs. A caller that names its last
+ * write shows that this broker had the log up to there. For any other caller, the broker proves that it still leads.
+ */
+export async function lookUpJobs(request: JobLookups, { permissions, services }: RequestContext): Promise<FoundJobs> {
+  const { topicName, afterOffset, lookups } = request
+  const { coordination, scheduleLookups, config } = services
+  if (!permissions.authorize('read', 'topic', topicName)) {
+    return refused(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'Looking up a job needs the permission Read on this topic')
+  }
+  if (
+    lookups.length > lookupLimits.lookups ||
+    lookups.some((each) => each.keptNames.length > lookupLimits.namesPerLookup)
+  ) {
+    const limits = `${lookupLimits.lookups} lookups with ${lookupLimits.namesPerLookup} names each`
+    return refused(ErrorCode.INVALID_REQUEST, `A request may have at most ${limits}`)
+  }
+  const partitions = coordination.image.topics.byName(topicName)?.partitions
+  if (partitions === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  const fault = topicFault(topicName, coordination.image.configs.of('topic', topicName), partitions.length)
+  if (fault !== undefined) return refused(ErrorCode.INVALID_CONFIG, fault)
+  const { leader, leaderEpoch } = partitions[0]!
+  if (leader !== services.brokerId || scheduleLookups === undefined) return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const [found, isLeader] = await Promise.all([
+    scheduleLookups.lookUp(request, leaderEpoch),
+    afterOffset >= 0 || scheduleLookups.proveLeadership({ topic: topicName, partition: 0 }, leaderEpoch),
+  ])
+  if (found === undefined || !isLeader) return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const ageMs = found.targetRetentionMs + config.values.logRetentionShareExtensionMs
+  const maxJobAgeMs = Number.isSafeInteger(ageMs) ? ageMs : -1
+  return { errorCode: ErrorCode.NONE, errorMessage: null, maxJobAgeMs, lookups: found.lookups }
+}
+
+function topicFault(topic: string, own: ReadonlyMap<string, string>, partitionCount: number): string | undefined {
+  if (scheduleTargetOf(own) === undefined) return 'It is no schedule topic. Set its schedule.target again'
+  if (isUnpromotedCopy(own)) return 'It is a copy from another cluster. Look the job up there, or promote the copy'
+  return severalPartitionsFault(topic, partitionCount)
+}
+
+function refused(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode)): FoundJobs {
+  return { errorCode, errorMessage, maxJobAgeMs: -1, lookups: [] }
+}

@@ -1,0 +1,53 @@
+import type { TopicConfig } from '../../foundation/config/index.ts'
+import { CorruptBatchError, type RecordInput } from '../../foundation/protocol/index.ts'
+import { inBatches, sizeOf } from './batches.ts'
+import type { DueRecord, PendingRecords } from './pending-records.ts'
+import type { ScheduleLog } from './schedule-log.ts'
+
+/** Expired records wait this long for others, so that steady expiry costs one write a second. Readers go by the time itself. */
+export const expiryLagMs = 1000
+/** The limits of one call. Its tombstones are appended in one turn. */
+const maxRecords = 4000
+const maxBytes = 4 * 1024 * 1024
+
+interface ExpiryParts {
+  readonly log: ScheduleLog
+  /** The due time of a kept record is its expiry. */
+  readonly kept: PendingRecords
+  readonly config: TopicConfig
+  readonly nowMs: number
+  /** See `trustedNow`. */
+  readonly trustedMs: number
+}
+
+/** Appends tombstones for some of the kept records whose time has passed. Reading those wakes the scheduler for the rest. */
+export async function expireKept({ log, kept, config, nowMs, trustedMs }: ExpiryParts): Promise<void> {
+  if (kept.nextDueMs + expiryLagMs > trustedMs) return
+  const expired: DueRecord[] = []
+  for (let sizeBytes = 0; expired.length < maxRecords && sizeBytes < maxBytes; ) {
+    const record = kept.takeDue(trustedMs)
+    if (record === undefined) break
+    expired.push(record)
+    sizeBytes += record.sizeBytes
+  }
+  try {
+    // Memory has only a hash of each key.
+    const contents = await log.recordsAt(Float64Array.from(expired, ({ offset }) => offset).sort())
+    await log.atLogEnd(() => {
+      const tombstones: RecordInput[] = []
+      for (const record of expired) {
+        const content = contents.get(record.offset)
+        // A tombstone would delete the later record of this key too.
+        if (log.isUnsettled(record.id)) kept.setAside(record, 'unsettled')
+        else if (content === undefined || content instanceof CorruptBatchError) kept.remove(record)
+        else {
+          tombstones.push({ timestamp: nowMs, key: content.key, value: null })
+          kept.setAside(record, 'ended')
+        }
+      }
+      log.appendPlain(inBatches(tombstones, sizeOf, config.maxMessageBytes))
+    })
+  } finally {
+    kept.requeue('taken', maxRecords)
+  }
+}

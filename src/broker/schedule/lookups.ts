@@ -1,0 +1,162 @@
+/**
+ * Answers lookups of pending and kept records by their keys, as `queue.get` and the workers of tracked jobs send them.
+ *
+ * The scheduler's indexes show the log up to its settled offset, and a lookup must see every write that was acknowledged before
+ * it. Waiting for the settled offset to pass all of those would stop every lookup behind one client's open transaction. So a
+ * lookup is also answered if none of its own keys has a later record. Otherwise it is parked, and the scheduler goes on.
+ */
+import { deferred, jobHeaders, keptKey, type Offset } from '../../foundation/base/index.ts'
+import { type Pacer, type Timers, within } from '../../foundation/platform/index.ts'
+import { CorruptBatchError, type FoundJobs, type JobLookups } from '../../foundation/protocol/index.ts'
+import { headerText } from './due-time.ts'
+import { idOf, type RecordId } from './id-table.ts'
+import type { AsideReason, IndexedRecord, PendingRecords } from './pending-records.ts'
+import type { Contents, ScheduleLog } from './schedule-log.ts'
+
+export type Found = FoundJobs['lookups'][number]
+
+/** The scheduler's state between two of its steps. */
+interface LookupParts {
+  readonly log: ScheduleLog
+  readonly pending: PendingRecords
+  readonly kept: PendingRecords
+  readonly pace: Pacer
+  /** False while the topic is paused, or nothing can be delivered. */
+  readonly isDelivering: boolean
+  readonly nowMs: number
+  /** Kept records have expired by this time: see `trustedNow`. */
+  readonly trustedMs: number
+}
+
+interface Lookup {
+  readonly key: Buffer | undefined
+  readonly keptKeys: readonly Buffer[]
+  readonly recordIds: readonly RecordId[]
+  found: Found | undefined
+}
+
+/** The lookups of one request. */
+interface Parked {
+  readonly lookups: readonly Lookup[]
+  /** The answers must reflect the log below this offset. */
+  readonly endOffset: Offset
+  /** The bytes of records that may still be read for it. */
+  leftBytes: number
+  readonly end: () => void
+}
+
+/** A lookup with the places of its records. */
+interface Located {
+  readonly lookup: Lookup
+  readonly pending: IndexedRecord | undefined
+  readonly kept: readonly (IndexedRecord | undefined)[]
+}
+
+/** After this time a request gets the answers that there are, and its client asks again for the rest. */
+const maxParkMs = 500
+const maxRequestBytes = 4 * 1024 * 1024
+const maxTermsLength = 32_767 / 3
+const unanswered: Found = { isAnswered: false, nowMs: 0, pending: null, kept: [] }
+const stuck: ReadonlySet<AsideReason | undefined> = new Set(['unavailable', 'refused', 'invalid'])
+
+export class Lookups {
+  readonly #timers: Timers
+  readonly #parked = new Set<Parked>()
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  get isEmpty(): boolean {
+    return this.#parked.size === 0
+  }
+
+  /** The caller must see to it that `answer` runs. */
+  async ask(asked: JobLookups['lookups'], endOffset: Offset): Promise<Found[]> {
+    const lookups = asked.map(({ id, keptNames }): Lookup => {
+      const key = id === null ? undefined : Buffer.from(id)
+      const keptKeys = keptNames.map(keptKey)
+      return { key, keptKeys, recordIds: [...(key ? [key] : []), ...keptKeys].map(idOf), found: undefined }
+    })
+    const ended = deferred<void>()
+    const parked = { lookups, endOffset, leftBytes: maxRequestBytes, end: () => ended.resolve() }
+    this.#parked.add(parked)
+    await within(this.#timers, maxParkMs, ended.promise)
+    this.#parked.delete(parked)
+    return lookups.map(({ found }) => found ?? unanswered)
+  }
+
+  /** Answers what can be answered now. The indexes must not change meanwhile. */
+  async answer(parts: LookupParts): Promise<void> {
+    for (const parked of [...this.#parked]) {
+      if (!this.#parked.has(parked)) continue
+      await answerSome(parked, parts)
+      if (parked.leftBytes <= 0 || parked.lookups.every(({ found }) => found !== undefined)) parked.end()
+      if (parts.pace.isSpent) await parts.pace.nextTurn()
+    }
+  }
+
+  /** Ends the waits of all requests. */
+  close(): void {
+    for (const parked of this.#parked) parked.end()
+  }
+}
+
+async function answerSome(parked: Parked, parts: LookupParts): Promise<void> {
+  const { log } = parts
+  const isSettled = ({ recordIds }: Lookup) => !recordIds.some((id) => log.isUnsettled(id))
+  const open = parked.lookups.filter(({ found }) => found === undefined)
+  const ready = log.settledOffset >= parked.endOffset ? open : await log.atLogEnd(() => open.filter(isSettled))
+  const located: Located[] = []
+  const offsets = new Set<Offset>()
+  for (const lookup of ready) {
+    if (parked.leftBytes <= 0) break
+    const each = locate(lookup, parts)
+    located.push(each)
+    for (const record of recordsOf(each)) {
+      offsets.add(record.offset)
+      parked.leftBytes -= record.sizeBytes
+    }
+  }
+  const contents = await log.recordsAt(Float64Array.from(offsets).sort())
+  for (const each of located) {
+    const isWhole = recordsOf(each).every(({ offset }) => contents.has(offset))
+    // Compaction has removed a record. Unless its key was deleted, a later record is still to be read.
+    if (isWhole || (await log.atLogEnd(() => isSettled(each.lookup))))
+      each.lookup.found = foundOf(each, contents, parts)
+  }
+}
+
+function locate(lookup: Lookup, { pending, kept, trustedMs }: LookupParts): Located {
+  const unlessExpired = (record: IndexedRecord | undefined) => (record && record.dueMs > trustedMs ? record : undefined)
+  return {
+    lookup,
+    pending: lookup.key && pending.find(lookup.key),
+    kept: lookup.keptKeys.map((key) => unlessExpired(kept.find(key))),
+  }
+}
+
+function recordsOf({ pending, kept }: Located): IndexedRecord[] {
+  return [pending, ...kept].filter((record) => record !== undefined)
+}
+
+/** Undefined if a record is in a damaged batch. To leave it out would say that it does not exist. */
+function foundOf(located: Located, contents: Contents, parts: LookupParts): Found | undefined {
+  const kept: Found['kept'][number][] = []
+  for (const [index, record] of located.kept.entries()) {
+    const content = record && contents.get(record.offset)
+    if (content instanceof CorruptBatchError) return undefined
+    if (content !== undefined) kept.push({ index, untilMs: Math.floor(record!.dueMs), value: content.value! })
+  }
+  const content = located.pending && contents.get(located.pending.offset)
+  if (content instanceof CorruptBatchError) return undefined
+  const nowMs = Math.floor(parts.trustedMs)
+  if (content === undefined) return { isAnswered: true, nowMs, pending: null, kept }
+  const { dueMs, asideFor } = located.pending!
+  const pending = {
+    dueMs: asideFor === 'invalid' ? -1 : Math.floor(dueMs),
+    isOnItsWay: parts.isDelivering && dueMs <= parts.nowMs && !stuck.has(asideFor),
+    terms: headerText(content.headers, jobHeaders.terms)?.slice(0, maxTermsLength) ?? null,
+  }
+  return { isAnswered: true, nowMs, pending, kept }
+}

@@ -1,0 +1,101 @@
+/**
+ * The format of jobs that are addressed by their id, shared by the broker, the queue and the command.
+ *
+ * Such a job has its terms in a header, and goes through the schedule topic. Everything that is known about it later is in
+ * kept records of that topic. One id may be used for many jobs, so each job also has a token of its own.
+ *
+ * | Kept record    | Writer        | Says                                                        |
+ * |----------------|---------------|-------------------------------------------------------------|
+ * | `hold:ID`      | the scheduler | this unique job holds the id                                |
+ * | `free:TOKEN`   | a worker, or `cancel` | the job has given up its hold                       |
+ * | `job:ID`       | the scheduler | this tracked job was the last with the id to reach the queue |
+ * | `withdrawn:ID` | `cancel`      | a later job was cancelled before it reached the queue       |
+ * | `run:TOKEN`    | a worker      | an attempt has begun, or has ended without ending the job   |
+ * | `done:TOKEN`   | a worker      | the result                                                  |
+ * | `failed:TOKEN` | a worker      | the error of the last attempt                               |
+ * | `cancel:TOKEN` | `cancel`      | no further attempt may begin                                |
+ *
+ * Each end has a key of its own, so a worker that has lost its lock cannot overwrite one. The records of a hold all expire at
+ * the same instant, and so do those of a state. Otherwise a freed id could be held again, or a finished job read as running.
+ */
+import { maxDelayMs } from './schedule-format.ts'
+import { isObject } from './shapes.ts'
+
+/** The JSON in the header `jobHeaders.terms`. */
+export interface JobTerms {
+  /** The queue. A copy of the job in another topic, such as a dead letter, is an ordinary record there. */
+  readonly topic: string
+  readonly token: string
+  readonly unique?: { readonly forMs: number; readonly until?: 'started' | 'finished' | undefined } | undefined
+  readonly track?: { readonly forMs: number; readonly group: string } | undefined
+}
+
+/** The value of `hold:ID` and of `job:ID`. */
+export interface QueuedJob {
+  readonly token: string
+  /** The time at which the job reached the queue. Each `forMs` counts from it. */
+  readonly queuedAtMs: number
+  /** The group whose workers store its state, if it is tracked. */
+  readonly group?: string | undefined
+}
+
+export type KeptKind = 'hold' | 'free' | 'job' | 'withdrawn' | 'run' | 'done' | 'failed' | 'cancel'
+
+/** The longest id of a unique or tracked job, in UTF-8. */
+export const maxJobIdBytes = 2000
+/** The most that one request may look up. */
+export const lookupLimits = { lookups: 1000, namesPerLookup: 16 } as const
+const maxTokenLength = 100
+
+/** Undefined unless `text` has valid terms. */
+export function parseJobTerms(text: string): JobTerms | undefined {
+  const { topic, token, unique, track } = parseKeptValue(text)
+  const hasDuration = (part: unknown): part is Record<string, unknown> =>
+    isObject(part) && Number.isInteger(part.forMs) && Number(part.forMs) > 0 && Number(part.forMs) <= maxDelayMs
+  const isValid =
+    typeof topic === 'string' &&
+    isToken(token) &&
+    (unique === undefined ||
+      (hasDuration(unique) && [undefined, 'started', 'finished'].includes(unique.until as string))) &&
+    (track === undefined || (hasDuration(track) && typeof track.group === 'string'))
+  return isValid ? ({ topic, token, unique, track } as JobTerms) : undefined
+}
+
+/** Undefined for a value that the scheduler has not written. */
+export function parseQueuedJob(text: string): QueuedJob | undefined {
+  const { token, queuedAtMs, group } = parseKeptValue(text)
+  if (!isToken(token) || typeof queuedAtMs !== 'number') return undefined
+  return { token, queuedAtMs, group: typeof group === 'string' ? group : undefined }
+}
+
+/** The fields of a JSON object. Any producer can write to a schedule topic, so other text is no fault, and has no fields. */
+export function parseKeptValue(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text)
+    return isObject(value) ? value : {}
+  } catch {
+    return {}
+  }
+}
+
+/** The records about one job have different keys, and only one partition keeps them in order. */
+export function severalPartitionsFault(scheduleTopic: string, partitionCount: number): string | undefined {
+  if (partitionCount <= 1) return undefined
+  return `Unique and tracked jobs and kept records need a schedule topic with one partition, and ${scheduleTopic} has ${partitionCount}. Use another queue, or delete ${scheduleTopic} once it has no pending jobs`
+}
+
+/** `subject` is an id or a token. */
+export function keptName(kind: KeptKind, subject: string): string {
+  return `${kind}:${subject}`
+}
+
+/** The key begins with the byte 0xFF. UTF-8 never contains it, so no job's id is such a key. */
+export function keptKey(name: string): Buffer {
+  const key = Buffer.from(` ${name}`)
+  key[0] = 0xff
+  return key
+}
+
+function isToken(token: unknown): token is string {
+  return typeof token === 'string' && token !== '' && token.length <= maxTokenLength
+}
