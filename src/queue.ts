@@ -8,18 +8,25 @@
  *       await send(job.json())
  *     })
  *
- * It speaks only Kafka's protocol, so it works with Kafka too, except for delayed jobs. It loads no broker code.
+ * It speaks only Kafka's protocol, so it works with Kafka too, except for delayed, unique and tracked jobs, and the limits of a
+ * group. It loads no broker code.
  */
 export type {
   AddedJob,
   AddOptions,
+  CancelOutcome,
   ConsumerStatus,
   Job,
   JobCounts,
   JobHandler,
+  JobStatus,
+  Limits,
   PartitionStatus,
   Queue,
   QueueOptions,
+  TrackedQueue,
+  TrackedQueueOptions,
+  WaitOptions,
   Worker,
   WorkOptions,
 } from './client/queue/index.ts'

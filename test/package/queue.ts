@@ -43,11 +43,20 @@ export function describeInstalledQueue(project: () => string | undefined): void 
       const installed = () => createRequire(join(project()!, 'package.json'))('rookery/queue')
       queueScenarios(() => ({ bootstrapServers: servers(), ...installed() }))
 
-      test('a delayed job is refused, and leaves no topic behind', async () => {
+      test('delayed, unique and tracked jobs and limits are refused, and leave no topic behind', async () => {
         await using admin = await QueueAdmin.connect(servers())
         await admin.createTopic('plain', 1)
         await using queue = await installed().openQueue({ bootstrapServers: servers(), topic: 'plain' })
         await expect(queue.add(1, { delay: 1000 })).rejects.toThrow('This cluster has no schedule topics')
+        const calls = [
+          () => queue.add(1, { id: 'a', unique: { for: '1h' } }),
+          () => queue.pause('plain'),
+          () => queue.setLimits('plain', { rate: 1 }),
+          () =>
+            installed().openQueue({ bootstrapServers: servers(), topic: 'plain', track: { group: 'a', for: '1h' } }),
+        ]
+        for (const call of calls)
+          await expect(call()).rejects.toThrow('need schedule.version 2. This cluster has no such feature')
         expect((await admin.cluster.allTopics()).map(({ name }) => name)).not.toContain('plain.scheduled')
       })
     },

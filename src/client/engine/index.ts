@@ -62,6 +62,7 @@ export {
 export { type FailedJob, retriedHeader } from './admin/failed-jobs.ts'
 export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
 export { type GroupLag, groupLags, lagProblemsOf, listGroupLags, surveyGroups } from './admin/group-lags.ts'
+export { groupLimitsOf, partitionCountOf, setGroupLimits, setGroupPaused } from './admin/group-limits.ts'
 export type { CommittedOffset, GroupListing } from './admin/groups.ts'
 export {
   deleteGroup,
@@ -81,7 +82,11 @@ export {
   openTransactions,
 } from './admin/hanging-transactions.ts'
 export { changeJob } from './admin/job-changes.ts'
+export { hasJobIds } from './admin/job-ids-level.ts'
 export { discardJobs, type LetterCheck, type RetryResult, retryJobs } from './admin/job-retries.ts'
+export { type JobSearch, searchJobs } from './admin/job-search.ts'
+export { type CancelOutcome, cancelJob, findJob, followJob, forgetId, type JobStatus } from './admin/job-states.ts'
+export { KeptRecords, keptRecord } from './admin/kept-records.ts'
 export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
@@ -203,6 +208,7 @@ export {
 } from './option-checks.ts'
 export {
   knownOrCreated,
+  type OutgoingRecord,
   Producer,
   partitionOfKey,
   TopicWriter,

@@ -11,6 +11,7 @@
  *   running   -> waiting    a stop; or a crash or lost lock, which the group's delivery limit bounds
  *   running   -> failed     no attempt or delivery is left, or `reject`
  *   scheduled, waiting -> cancelled   by a user, by a job with the same id, or by a later occurrence
+ *   running   -> cancelled  by a user, if the job is tracked
  *
  * Invariant: every job that was added ends as done, failed or cancelled, and each end can be seen. The two exceptions are
  * reported: a group that starts at the end of a topic says that it skips records, and the broker counts and logs those
@@ -19,11 +20,13 @@
  *   types.ts               the public types
  *   queue.ts               `openQueue`: sends jobs to their topic, or to its schedule topic
  *   job-record.ts          turns the arguments of `add` into a record
+ *   job-ids.ts             `get`, `wait`, `cancel` and `forget`
  *   job-counts.ts          `counts`
  *   worker.ts              `work`: starts, runs handlers and stops
  *   group-progress.ts      the lag in the worker's `status`
  *   job.ts                 a delivery as the handler sees it
  *   outcomes.ts            decides a job's next state; backoff.ts has the waits
+ *   kept-states.ts         frees the ids of unique jobs, and stores the states of tracked ones
  *   intake.ts              limits the fetches: `rate` and `slowdown`
  *   quarantine.ts          runs a job alone if it may be killing its process
  *   unsaved-jobs.ts        jobs that were done when their locks were lost, and need not run again
@@ -40,6 +43,7 @@
  * It imports no broker code, not even `config`: a worker's process should not pay for a broker.
  */
 export type { ConsumerStatus, PartitionStatus } from '../../foundation/base/index.ts'
+export type { CancelOutcome, JobStatus } from '../engine/index.ts'
 export { QueueError } from './errors.ts'
 export { openQueue } from './queue.ts'
 export type {
@@ -48,8 +52,12 @@ export type {
   Job,
   JobCounts,
   JobHandler,
+  Limits,
   Queue,
   QueueOptions,
+  TrackedQueue,
+  TrackedQueueOptions,
+  WaitOptions,
   Worker,
   WorkOptions,
 } from './types.ts'

@@ -1,7 +1,9 @@
 import { types } from 'node:util'
 import {
   isObject,
+  type JobTerms,
   jobHeaders,
+  maxJobIdBytes,
   messageOf,
   type ParsedTime,
   parseDelay,
@@ -11,7 +13,7 @@ import {
 import type { RecordInput } from '../../foundation/protocol/index.ts'
 import { check, retryProblems, unknownNames } from '../engine/index.ts'
 import { backoffText } from './backoff.ts'
-import { invalid } from './options.ts'
+import { durationMsOf, durationProblems, invalid } from './options.ts'
 import type { AddOptions } from './types.ts'
 
 /** A job as it is produced. */
@@ -20,9 +22,12 @@ export interface JobRecord {
   readonly record: RecordInput
   /** The record belongs in the schedule topic. */
   readonly isScheduled: boolean
+  /** The job is unique or tracked. */
+  readonly hasTerms?: boolean
 }
 
-interface Defaults {
+/** The parts of a job that come from its queue. */
+interface Defaults extends Pick<JobTerms, 'topic' | 'track'> {
   newId(): string
   now(): number
 }
@@ -31,6 +36,7 @@ const optionNames = [
   'key',
   'headers',
   'id',
+  'unique',
   'delay',
   'at',
   'repeat',
@@ -47,8 +53,13 @@ const optionOfHeader: ReadonlyMap<string, keyof AddOptions> = new Map([
   [jobHeaders.id, 'id'],
 ])
 
-/** A handler may pass its job's headers on to a new job, which has times of its own. */
-const scheduledTimes: ReadonlySet<string> = new Set([jobHeaders.dueAt, jobHeaders.nextAt])
+/** A handler may pass its job's headers on to a new job, which has times and terms of its own. */
+const uninherited: ReadonlySet<string> = new Set([
+  jobHeaders.dueAt,
+  jobHeaders.nextAt,
+  jobHeaders.terms,
+  jobHeaders.queuedAt,
+])
 
 /** Throws a `QueueError` that names every problem. `owner` names the call in it. */
 export function jobRecordOf(value: unknown, given: unknown, owner: string, defaults: Defaults): JobRecord {
@@ -63,18 +74,41 @@ export function jobRecordOf(value: unknown, given: unknown, owner: string, defau
     ...(zone !== undefined && { [scheduleHeaders.zone]: zone }),
   }
   const headers = Object.entries(texts)
-    .filter(([name]) => !scheduledTimes.has(name))
+    .filter(([name]) => !uninherited.has(name))
     .map(([name, text]) => ({ key: name, value: Buffer.from(text) }))
   const add = (name: string, text: string | Uint8Array) => headers.push({ key: name, value: Buffer.from(text) })
   add(jobHeaders.id, id)
   const record = { timestamp: defaults.now(), value: bytesOf(value, owner), headers }
-  if (delay === undefined && at === undefined && !(scheduleHeaders.repeat in texts)) {
+  const isRepeated = scheduleHeaders.repeat in texts
+  const terms = isRepeated ? undefined : termsOf(options, defaults)
+  if (delay === undefined && at === undefined && !isRepeated && terms === undefined) {
     return { id, record: { ...record, key: key === undefined ? null : Buffer.from(key) }, isScheduled: false }
   }
   if (key !== undefined) add(scheduleHeaders.key, key)
-  if (delay !== undefined) add(scheduleHeaders.after, `${millisecondsOf('delay', delay, parseDelay)}`)
+  if (terms !== undefined) add(jobHeaders.terms, JSON.stringify(terms))
+  if (delay !== undefined) add(scheduleHeaders.after, `${millisecondsOf('delay', notPast(delay), parseDelay)}`)
+  else if (terms !== undefined && at === undefined) add(scheduleHeaders.after, '0')
   if (at !== undefined) add(scheduleHeaders.at, new Date(millisecondsOf('at', at, parseTime)).toISOString())
-  return { id, record: { ...record, key: Buffer.from(id) }, isScheduled: true }
+  return { id, record: { ...record, key: Buffer.from(id) }, isScheduled: true, hasTerms: terms !== undefined }
+}
+
+/** Undefined unless the job is unique or tracked. */
+function termsOf({ id, unique, delay, at }: AddOptions, { topic, track, newId }: Defaults): JobTerms | undefined {
+  if (unique === undefined && track === undefined) return undefined
+  if (id !== undefined && Buffer.byteLength(id) > maxJobIdBytes) {
+    throw invalid(check('The id of a unique or tracked job', id, false, `at most ${maxJobIdBytes} bytes long`))
+  }
+  if (id !== undefined && unique === undefined && delay === undefined && at === undefined) {
+    const choices =
+      "Pass unique: { for: '24h' } to drop the later job, or delay: 0 to let it replace one that is still pending"
+    throw invalid([`id requires unique, delay or at in a tracked queue, because two jobs may have that id. ${choices}`])
+  }
+  return { topic, token: newId(), unique: unique && { forMs: durationMsOf(unique.for)!, until: unique.until }, track }
+}
+
+/** A delay is often computed as `due - Date.now()`, and a time that has just passed means now. */
+function notPast(delay: number | string): number | string {
+  return typeof delay === 'number' && Number.isFinite(delay) ? Math.max(0, delay) : delay
 }
 
 /** The job with other headers of the application, as a subscriber of the tracing channel has set them. */
@@ -83,7 +117,7 @@ export function withHeaders(job: JobRecord, before: object, after: unknown): Job
   if (problems.length > 0) throw invalid(problems)
   const kept = [...job.record.headers!].filter(({ key }) => !Object.hasOwn(before, key))
   const added = Object.entries(after as NonNullable<AddOptions['headers']>)
-    .filter(([key]) => !scheduledTimes.has(key))
+    .filter(([key]) => !uninherited.has(key))
     .map(([key, text]) => ({ key, value: Buffer.from(text) }))
   return { ...job, record: { ...job.record, headers: [...added, ...kept] } }
 }
@@ -102,6 +136,7 @@ function checkAddOptions(options: unknown, owner: string): asserts options is Ad
     ...headerProblems(headers, delay !== undefined || at !== undefined || id !== undefined),
     ...retryProblems(options),
     ...repeatProblems(options),
+    ...uniqueProblems(options),
     ...(id === undefined ? [] : idProblems(id)),
     ...(delay !== undefined && at !== undefined ? ['delay and at cannot be set together'] : []),
   ]
@@ -124,6 +159,25 @@ function repeatProblems({ repeat, zone, missed, id, delay, at }: Record<string, 
     ...(delay === undefined && at === undefined
       ? []
       : ['repeat cannot be set with delay or at: each start would add a run']),
+  ]
+}
+
+function uniqueProblems({ unique, id, repeat, headers }: Record<string, unknown>): string[] {
+  if (unique === undefined) return []
+  if (!isObject(unique)) return check('unique', unique, false, "an object such as { for: '24h' }")
+  const { until } = unique
+  const isRepeated = repeat !== undefined || (isObject(headers) && scheduleHeaders.repeat in headers)
+  return [
+    ...unknownNames(unique, ['for', 'until'], 'unique'),
+    ...durationProblems('unique.for', unique.for),
+    ...check(
+      'unique.until',
+      until,
+      [undefined, 'started', 'finished'].includes(until as string),
+      "'started' or 'finished'",
+    ),
+    ...(id === undefined ? ['unique requires an id, which tells which jobs are duplicates'] : []),
+    ...(isRepeated ? ['unique cannot be set with repeat: the id of a repeated job prevents duplicates already'] : []),
   ]
 }
 

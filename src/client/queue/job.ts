@@ -8,7 +8,7 @@ import type { Job } from './types.ts'
 
 /** The end of a handler. `waitMs` is from `job.retryAfter`. */
 export type JobEnd =
-  | { readonly outcome: 'accept' }
+  | { readonly outcome: 'accept'; readonly result: unknown }
   | { readonly outcome: 'reject'; readonly failure: Failure }
   | { readonly outcome: 'release'; readonly failure: Failure; readonly waitMs: number | undefined }
 
@@ -65,7 +65,8 @@ export class RunningJob {
     if (!this.#hasEnded) this.#abortController.abort(reason)
   }
 
-  end(failure: { readonly error: unknown } | undefined): JobEnd {
+  /** `result` is the value that the handler has returned. */
+  end(failure: { readonly error: unknown } | undefined, result?: unknown): JobEnd {
     this.#hasEnded = true
     const waitMs = this.#waitMs
     if (this.#rejection !== undefined) {
@@ -74,7 +75,7 @@ export class RunningJob {
         failure: failureOf(this.#rejection.reason ?? failure?.error, 'job.reject() was called'),
       }
     }
-    if (failure === undefined && waitMs === undefined) return { outcome: 'accept' }
+    if (failure === undefined && waitMs === undefined) return { outcome: 'accept', result }
     const fallback =
       failure === undefined ? 'job.retryAfter() was called in the last delivery' : 'The handler has thrown'
     return { outcome: 'release', failure: failureOf(failure?.error, fallback), waitMs }

@@ -1,4 +1,11 @@
-import { isObject, maxTimerMs, topicNameError } from '../../foundation/base/index.ts'
+import {
+  isObject,
+  maxDelayMs,
+  maxTimerMs,
+  minGroupRate,
+  parseDelay,
+  topicNameError,
+} from '../../foundation/base/index.ts'
 import {
   check,
   connectProblems,
@@ -9,11 +16,12 @@ import {
   unknownNames,
 } from '../engine/index.ts'
 import { QueueError } from './errors.ts'
-import type { QueueOptions, WorkOptions } from './types.ts'
+import type { Limits, QueueOptions, TrackedQueueOptions, WaitOptions, WorkOptions } from './types.ts'
 
 const optionNames = [
   'bootstrapServers',
   'topic',
+  'createTopic',
   'group',
   'concurrency',
   'from',
@@ -36,18 +44,20 @@ const queueNames = [
   'sasl',
   'clientId',
   'timeoutMs',
-] satisfies (keyof QueueOptions)[]
+  'track',
+] satisfies (keyof TrackedQueueOptions)[]
 
 const maxConcurrency = 100_000
 /** Throws a `QueueError` that names every problem. */
 export function checkOptions(options: WorkOptions, handler: unknown): void {
   if (!isObject(options)) throw invalid([`work: expected an object with bootstrapServers, topic and group`])
-  const { topic, group, concurrency, from, onError, slowdown, jobTimeoutMs, rate, deadLetters } = options
+  const { topic, group, concurrency, from, onError, slowdown, jobTimeoutMs, rate, deadLetters, createTopic } = options
   const problems = [
     ...unknownNames(options, optionNames, 'work'),
     ...connectProblems(options),
     ...topicProblems(topic),
-    ...check('group', group, isName(group) && group.trim() !== '', 'the id of a share group'),
+    ...check('createTopic', createTopic, [undefined, true, false].includes(createTopic), 'true or false'),
+    ...groupProblems('group', group),
     ...integerProblems('concurrency', concurrency, 1, maxConcurrency),
     ...check('from', from, [undefined, 'earliest', 'latest'].includes(from), "'earliest' or 'latest'"),
     ...retryProblems(options),
@@ -66,15 +76,76 @@ export function checkOptions(options: WorkOptions, handler: unknown): void {
   if (problems.length > 0) throw invalid(problems)
 }
 
-export function checkQueueOptions(options: QueueOptions): void {
+export function checkQueueOptions(options: QueueOptions & Partial<TrackedQueueOptions>): void {
   if (!isObject(options)) throw invalid(['openQueue: expected an object with bootstrapServers and topic'])
-  const { topic } = options
+  const { topic, track } = options
   const problems = [
     ...unknownNames(options, queueNames, 'openQueue'),
     ...connectProblems(options),
     ...(typeof topic === 'string' ? topicProblems(topic) : check('topic', topic, false, 'a topic name')),
+    ...(track === undefined ? [] : trackProblems(track)),
   ]
   if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkGroup(group: unknown): void {
+  const problems = groupProblems('group', group)
+  if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkLimits(limits: Limits): void {
+  if (!isObject(limits)) throw invalid(check('The limits', limits, false, 'an object with rate or running'))
+  const { rate, running, perPartition } = limits as Limits
+  const isRate = rate === undefined || rate === null || (Number.isFinite(rate) && Number(rate) >= minGroupRate)
+  const problems = [
+    ...unknownNames(limits, ['rate', 'running', 'perPartition'], 'setLimits'),
+    ...check('rate', rate, isRate, `jobs per second, at least ${minGroupRate}, or null to remove the limit`),
+    ...integerProblems('running', running ?? undefined, 1, 2 ** 31 - 1),
+    ...check('perPartition', perPartition, [undefined, true, false].includes(perPartition), 'true or false'),
+  ]
+  if (problems.length === 0 && rate === undefined && running === undefined)
+    problems.push('setLimits needs rate or running')
+  if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkWaitOptions(options: WaitOptions): void {
+  if (!isObject(options)) throw invalid(check('The options of wait', options, false, 'an object such as { timeoutMs }'))
+  const { timeoutMs, signal } = options as WaitOptions
+  const problems = [
+    ...unknownNames(options, ['timeoutMs', 'signal'], 'wait'),
+    ...(timeoutMs === Number.POSITIVE_INFINITY ? [] : integerProblems('timeoutMs', timeoutMs, 1, maxTimerMs)),
+    ...check(
+      'signal',
+      signal,
+      signal === undefined || typeof signal?.addEventListener === 'function',
+      'an AbortSignal',
+    ),
+  ]
+  if (problems.length > 0) throw invalid(problems)
+}
+
+/** The milliseconds of an option `for`. Undefined if it is invalid. */
+export function durationMsOf(value: unknown): number | undefined {
+  const parsed =
+    typeof value === 'string' ? parseDelay(value) : { ok: typeof value === 'number', ms: Math.ceil(Number(value)) }
+  return parsed.ok && parsed.ms > 0 && parsed.ms <= maxDelayMs ? parsed.ms : undefined
+}
+
+export function durationProblems(name: string, value: unknown): string[] {
+  return check(name, value, durationMsOf(value) !== undefined, "milliseconds above 0, or a duration such as '24h'")
+}
+
+function trackProblems(track: unknown): string[] {
+  if (!isObject(track)) return check('track', track, false, "an object such as { group: 'mailers', for: '24h' }")
+  return [
+    ...unknownNames(track, ['group', 'for'], 'track'),
+    ...groupProblems('track.group', track.group),
+    ...durationProblems('track.for', track.for),
+  ]
+}
+
+function groupProblems(name: string, group: unknown): string[] {
+  return check(name, group, isName(group) && group.trim() !== '', 'the id of a share group')
 }
 
 export function checkStopTimeout(timeoutMs: unknown): void {

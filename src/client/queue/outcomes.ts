@@ -8,6 +8,7 @@ import { QueueError, queueErrorOf } from './errors.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { Intake } from './intake.ts'
 import { type JobEnd, jobName } from './job.ts'
+import type { KeptState } from './kept-states.ts'
 import type { Job, RetryOptions } from './types.ts'
 
 interface OutcomeParts {
@@ -34,12 +35,16 @@ export class Outcomes {
     this.#parts = parts
   }
 
-  async settle(delivery: Delivery, job: Job, end: JobEnd): Promise<void> {
+  /** `kept` is set for a unique or tracked job. */
+  async settle(delivery: Delivery, job: Job, end: JobEnd, kept?: KeptState): Promise<void> {
     const { intake, options, platform, report } = this.#parts
+    if (kept?.isCancelled) return await kept.endCancelled()
     if (end.outcome !== 'release') {
       // A rejection shows a working handler too.
       intake.onSuccess()
-      return end.outcome === 'accept' ? delivery.settle('done') : await this.#fail(delivery, job, end.failure, 'reject')
+      if (end.outcome === 'reject') return await this.#fail(delivery, job, end.failure, 'reject', kept)
+      if (kept === undefined || (await kept.storeDone(end.result))) delivery.settle('done')
+      return
     }
     const retry = retryOptionsOf(job, options, (problem) =>
       report(new QueueError('HEADER_INVALID', `Job ${jobName(job)} has the header ${problem}`), job),
@@ -49,10 +54,12 @@ export class Outcomes {
     const { facts } = delivery
     if (facts === undefined)
       return await this.#retryLocked(delivery, job, end.failure, retry, Math.max(waitMs, outageWaitMs ?? 0))
-    if (end.waitMs !== undefined) return delivery.settle('postpone', waitMs)
-    if (outageWaitMs !== undefined) return delivery.settle('postpone', Math.max(waitMs, outageWaitMs))
-    if (job.attempt < (retry.attempts ?? facts.deliveryLimit)) return delivery.settle('retry', waitMs)
-    await this.#fail(delivery, job, end.failure, 'exhausted')
+    const usesAttempt = end.waitMs === undefined && outageWaitMs === undefined
+    if (usesAttempt && job.attempt >= (retry.attempts ?? facts.deliveryLimit)) {
+      return await this.#fail(delivery, job, end.failure, 'exhausted', kept)
+    }
+    if (kept !== undefined) await kept.storeRetry(end.waitMs === undefined ? end.failure : undefined)
+    delivery.settle(usesAttempt ? 'retry' : 'postpone', Math.max(waitMs, outageWaitMs ?? 0))
   }
 
   /** Releases the locked jobs that wait for a retry. */
@@ -98,7 +105,14 @@ export class Outcomes {
   }
 
   /** `otherwise` leaves the dead letter to the broker, if the group has a topic for it. */
-  async #fail(delivery: Delivery, job: Job, failure: Failure, otherwise: 'reject' | 'exhausted'): Promise<void> {
+  async #fail(
+    delivery: Delivery,
+    job: Job,
+    failure: Failure,
+    otherwise: 'reject' | 'exhausted',
+    kept?: KeptState,
+  ): Promise<void> {
+    if (kept !== undefined && !(await kept.storeFailed(failure))) return
     if (this.deadLetters === undefined) return delivery.settle(otherwise)
     try {
       await this.deadLetters.write(job, failure)

@@ -1,5 +1,5 @@
 import { tracingChannel } from 'node:diagnostics_channel'
-import { isObject, scheduleSuffix } from '../../foundation/base/index.ts'
+import { isObject, scheduleSuffix, UsageError } from '../../foundation/base/index.ts'
 import { type ClientPlatform, createClientPlatform } from '../../foundation/platform/index.ts'
 import {
   type Cluster,
@@ -7,32 +7,58 @@ import {
   ensureScheduleTopic,
   knownOrCreated,
   Producer,
+  setGroupLimits,
+  setGroupPaused,
   type TopicMetadata,
 } from '../engine/index.ts'
 import { connect } from './connect.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import { countJobs } from './job-counts.ts'
+import { JobIds } from './job-ids.ts'
 import { checkId, type JobRecord, jobRecordOf, withHeaders } from './job-record.ts'
-import { checkQueueOptions, invalid } from './options.ts'
+import { checkGroup, checkLimits, checkQueueOptions, checkWaitOptions, durationMsOf, invalid } from './options.ts'
 import { ScheduleWatch } from './schedule-watch.ts'
-import type { AddedJob, AddOptions, Queue, QueueOptions } from './types.ts'
+import type { AddedJob, AddOptions, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
 
 const sendChannel = tracingChannel('rookery.client.send')
 
+/** For a program without types, which would otherwise learn only that these are not functions. */
+const untracked = { get: () => needsTracking('get'), wait: () => needsTracking('wait') }
+
+function needsTracking(method: string): Promise<never> {
+  const option = "track: { group: 'GROUP', for: '24h' }"
+  return Promise.reject(
+    invalid([`${method} needs a queue that keeps the states of its jobs. Pass ${option} to openQueue`]),
+  )
+}
+
+/** Opens a topic for adding jobs whose states and results are kept. `Result` is the type that the handler returns. */
+export async function openQueue<Value = unknown, Result = unknown>(
+  options: TrackedQueueOptions,
+): Promise<TrackedQueue<Value, Result>>
 /** Opens a topic for adding jobs. Rejects with a `QueueError` if no broker answers, or the topic cannot be had. */
-export async function openQueue<Value = unknown>(options: QueueOptions): Promise<Queue<Value>> {
+export async function openQueue<Value = unknown>(options: QueueOptions): Promise<Queue<Value>>
+export async function openQueue(options: QueueOptions): Promise<Queue | TrackedQueue> {
   checkNodeVersion()
   return await openQueueOn(createClientPlatform(), options)
 }
 
 /** @internal `openQueue` on any platform. */
-export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<Queue> {
+export async function openQueueOn(platform: ClientPlatform, options: TrackedQueueOptions): Promise<TrackedQueue>
+/** @internal */
+export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<Queue>
+export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<Queue | TrackedQueue> {
   checkQueueOptions(options)
-  return await connect(platform, options, (cluster) => open(cluster, options.topic))
+  return await connect(platform, options, (cluster) => open(cluster, options))
 }
 
-async function open(cluster: Cluster, topic: string): Promise<Queue> {
+async function open(
+  cluster: Cluster,
+  { topic, track: tracking }: QueueOptions & Partial<TrackedQueueOptions>,
+): Promise<Queue | TrackedQueue> {
   const { clock, random } = cluster.platform
+  const track = tracking && { group: tracking.group, forMs: durationMsOf(tracking.for)! }
+  const ids = new JobIds(cluster, topic)
   const watch = new ScheduleWatch(cluster, topic)
   const findTopic = async (name: string) => {
     // A new cluster lacks the queue's topic too, and a delayed job would never reach it.
@@ -44,33 +70,69 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
   }
   const producer = new Producer(cluster, { findTopic, partitioner: inTurn(random.int(2 ** 16)) })
   await producer.open(topic)
+  if (track !== undefined) await ids.prepare()
   // A counter is much cheaper than a UUID for each job.
   const idPrefix = random.uuid()
   let idCount = 0
-  const defaults = { newId: () => `${idPrefix}.${idCount++}`, now: () => clock.now() }
+  const defaults = { topic, track, newId: () => `${idPrefix}.${idCount++}`, now: () => clock.now() }
   let closing: Promise<void> | undefined
+  /** Settles when the last record for the schedule topic has its result. */
+  let lastScheduled: Promise<unknown> = Promise.resolve()
+  /** The calls under way that the producer does not know of. */
+  const calls = new Set<Promise<unknown>>()
 
+  const closedError = () => new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
   const requireOpen = () => {
-    if (closing !== undefined) throw new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
+    if (closing !== undefined) throw closedError()
   }
   /** The producer keeps the place of a promised record, so a cancellation cannot overtake its job. */
-  const checked = (record: JobRecord['record']) => {
+  const checked = ({ record, hasTerms }: JobRecord) => {
     // A cancellation is right even while nothing is delivered.
     if (!record.value) return record
-    const check = watch.maybeCheck()
+    const check = (hasTerms ? ids.prepare() : undefined) ?? watch.maybeCheck()
     if (check === undefined) return record
     // The caller may change the value's bytes during the check.
     const copy = { ...record, value: Buffer.from(record.value) }
     return check.then(() => copy)
   }
-  const send = async ({ id, record, isScheduled }: JobRecord): Promise<AddedJob> => {
+  const schedule = (job: JobRecord) => {
+    const record = checked(job)
+    const sent = producer.send(topic + scheduleSuffix, record)
+    lastScheduled = sent
+    // On Kafka the producer fails too, but the check of the level says best why.
+    return record instanceof Promise ? sent.catch((error: unknown) => record.then(() => Promise.reject(error))) : sent
+  }
+  const send = async (job: JobRecord): Promise<AddedJob> => {
     requireOpen()
     try {
-      await (isScheduled ? producer.send(topic + scheduleSuffix, checked(record)) : producer.send(topic, record))
-      return { id }
+      await (job.isScheduled ? schedule(job) : producer.send(topic, job.record))
+      return { id: job.id }
     } catch (error) {
       throw queueErrorOf(error)
     }
+  }
+  /** A call by id waits for the jobs that were added before it, also if their `add` was not awaited. */
+  const whenAdded = () => lastScheduled.catch(() => undefined)
+  /** Runs a call that `close` waits for. */
+  const call = async <T>(work: () => Promise<T>): Promise<T> => {
+    requireOpen()
+    const working = work()
+    calls.add(working)
+    try {
+      return await working
+    } catch (error) {
+      throw error instanceof UsageError ? invalid([error.message]) : queueErrorOf(error)
+    } finally {
+      calls.delete(working)
+    }
+  }
+  const callById = async <T>(id: string, work: () => Promise<T>): Promise<T> => {
+    checkId(id)
+    return await call(() => whenAdded().then(work))
+  }
+  const setPaused = async (group: string, isPaused: boolean) => {
+    checkGroup(group)
+    await call(() => setGroupPaused(cluster, group, isPaused))
   }
   /** A subscriber may replace the record, to add a header with its trace. Only its headers are taken. */
   const add = (job: JobRecord, value: unknown, options: AddOptions | undefined): Promise<AddedJob> => {
@@ -80,10 +142,11 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
     return sendChannel.tracePromise(async () => await send(withHeaders(job, headers, message.record.headers)), message)
   }
   const close = () => {
-    closing ??= producer.idle().then(() => cluster.close())
+    closing ??= Promise.allSettled([producer.idle(), ...calls]).then(() => cluster.close())
+    ids.endWaits(closedError())
     return closing
   }
-  return {
+  const queue: Queue = {
     add: async (value, options) => await add(jobRecordOf(value, options, 'add', defaults), value, options),
     async addMany(jobs) {
       if (!Array.isArray(jobs)) throw invalid(['addMany: expected a list of objects with a value'])
@@ -104,6 +167,14 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
       checkId(id)
       await send({ id, record: { timestamp: clock.now(), key: Buffer.from(id), value: null }, isScheduled: true })
     },
+    forget: (id) => callById(id, () => ids.forget(id)),
+    pause: (group) => setPaused(group, true),
+    resume: (group) => setPaused(group, false),
+    async setLimits(group, limits) {
+      checkGroup(group)
+      checkLimits(limits)
+      await call(() => setGroupLimits(cluster, group, topic, limits))
+    },
     async counts(group) {
       requireOpen()
       return await countJobs(cluster, topic, group).catch((error: unknown) => Promise.reject(queueErrorOf(error)))
@@ -111,6 +182,17 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
     close,
     [Symbol.asyncDispose]: close,
   }
+  if (track === undefined) return Object.assign(queue, untracked)
+  return {
+    ...queue,
+    get: (id) => callById(id, () => ids.get(id)),
+    cancel: (id) => callById(id, () => ids.cancel(id)),
+    async wait(id, options = {}) {
+      checkId(id)
+      checkWaitOptions(options)
+      return await call(() => ids.wait(id, options, whenAdded()))
+    },
+  } satisfies TrackedQueue
 }
 
 /** Jobs without a key take turns among the partitions that have a leader, so that the workers share them evenly. */

@@ -1,8 +1,18 @@
 import type { AnyJson, ConnectOptions, ConsumerStatus, ReceivedRecord } from '../../foundation/base/index.ts'
+import type { CancelOutcome, JobStatus } from '../engine/index.ts'
 
 export interface QueueOptions extends ConnectOptions {
   /** It is created if it is missing and the broker creates topics automatically. */
   readonly topic: string
+}
+
+export interface TrackedQueueOptions extends QueueOptions {
+  /** Keeps the state and the result of each job, as the workers of `group` report them. Needs Rookery. */
+  readonly track: {
+    readonly group: string
+    /** Milliseconds or a duration such as `'24h'`, from the time at which a job reaches the queue. */
+    readonly for: number | string
+  }
 }
 
 /** The producing side of a queue. `Value` is the type of a job's value. */
@@ -13,10 +23,43 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   addMany(jobs: readonly (AddOptions & { readonly value: Value })[]): Promise<AddedJob[]>
   /** Removes the delayed or repeated job with this id, if it is still pending. */
   cancel(id: string): Promise<void>
+  /** Frees the id of a unique job, so that the next job with this id runs. */
+  forget(id: string): Promise<void>
+  /** Hands no further job to the workers of a group, from any topic. They finish the jobs that they have. Needs Rookery. */
+  pause(group: string): Promise<void>
+  resume(group: string): Promise<void>
+  /** Limits all workers of a group together. A limit that is left out stays as it is. Needs Rookery. */
+  setLimits(group: string, limits: Limits): Promise<void>
   /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
   counts(group?: string): Promise<JobCounts>
   /** Waits for the calls that are under way, and closes the connections. */
   close(): Promise<void>
+}
+
+/** A queue that was opened with `track`. Its calls refer to the latest job with an id. Repeated jobs are not tracked. */
+export interface TrackedQueue<Value = unknown, Result = unknown> extends Omit<Queue<Value>, 'cancel'> {
+  /** Undefined if the job was never added, or reached the queue longer ago than `track.for`. */
+  get(id: string): Promise<JobStatus<Result> | undefined>
+  /** Resolves with the job's result. Rejects with the code `JOB_FAILED`, `JOB_CANCELLED`, `JOB_UNKNOWN` or `WAIT_TIMEOUT`. */
+  wait(id: string, options?: WaitOptions): Promise<Result>
+  /** Cancels the job, whether it is delayed, waits, or waits for a retry, and aborts it if it runs. That frees a unique id. */
+  cancel(id: string): Promise<CancelOutcome>
+}
+
+export interface WaitOptions {
+  /** Default: until the job has ended, or its state has expired. */
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Null removes a limit. */
+export interface Limits {
+  /** The most jobs that are handed out in a second. */
+  readonly rate?: number | null | undefined
+  /** The most jobs that run at a time. */
+  readonly running?: number | null | undefined
+  /** The limits apply to each partition. A group that has several needs this, to show that you have allowed for it. */
+  readonly perPartition?: boolean | undefined
 }
 
 /** A count is null if the cluster does not tell it, or the user may not see it. */
@@ -49,7 +92,16 @@ export interface AddOptions extends RetryOptions {
   readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** Becomes `job.id`. With `delay` (even 0), `at` or `repeat`, the job replaces the pending one with this id. Without them both run. Default: a unique id. */
   readonly id?: string | undefined
-  /** Runs the job later: milliseconds, or a duration such as `'90s'` or `'1h30m'`. Needs Rookery. */
+  /** Drops the job if another unique job holds its `id`. Otherwise this job holds the id from its due time on. Needs Rookery. */
+  readonly unique?:
+    | {
+        /** The longest time of the hold: milliseconds, or a duration such as `'24h'`. */
+        readonly for: number | string
+        /** Frees the id sooner: just before the first attempt, or when the job is done or has failed. */
+        readonly until?: 'started' | 'finished' | undefined
+      }
+    | undefined
+  /** Runs the job later: milliseconds, or a duration such as `'90s'` or `'1h30m'`. A negative number means now. Needs Rookery. */
   readonly delay?: number | string | undefined
   /** Runs the job at a time: a date, milliseconds since 1970, or ISO 8601 with `Z` or an offset. Needs Rookery. */
   readonly at?: Date | number | string | undefined
@@ -66,8 +118,10 @@ export interface AddedJob {
 }
 
 export interface WorkOptions extends ConnectOptions, RetryOptions {
-  /** One topic or several. They must exist. */
+  /** One topic or several. They must exist, unless `createTopic` is set. */
   readonly topic: string | readonly string[]
+  /** Creates a missing topic as `openQueue` does, for a worker that may start before its producers. Default: false. */
+  readonly createTopic?: boolean | undefined
   /** The share group. Its workers divide the jobs among them. */
   readonly group: string
   /** The most jobs that run at a time. Default: 1. */
@@ -95,7 +149,7 @@ export interface WorkOptions extends ConnectOptions, RetryOptions {
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
-/** After a return the job is done. After an exception it gets another attempt, if it has one left. */
+/** After a return the job is done, and a tracked job has that value as its result. After an exception it gets another attempt, if it has one left. */
 export type JobHandler<Value = AnyJson> = (job: Job<Value>) => unknown
 
 /** One delivery of a record. `Value` is the result type of `json`. */
@@ -108,7 +162,7 @@ export interface Job<Value = AnyJson> extends ReceivedRecord<Value> {
   readonly attempt: number
   /** 1 at first. It also rises after `retryAfter`, a stop and a crash. */
   readonly deliveryCount: number
-  /** Aborted at `jobTimeoutMs`, and when the job's lock is lost. The handler's result is ignored then, and another worker may get the job. */
+  /** Aborted at `jobTimeoutMs`, when a tracked job is cancelled, and when the job's lock is lost. The handler's result is ignored then, and another worker may get the job. */
   readonly signal: AbortSignal
   /** Marks the job as one that can never succeed. It is not delivered again, however the handler ends. */
   reject(reason?: unknown): void

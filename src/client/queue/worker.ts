@@ -2,7 +2,15 @@ import { inspect } from 'node:util'
 import { type ConsumerStatus, Deque, messageOf, suggested } from '../../foundation/base/index.ts'
 import { type ClientPlatform, createClientPlatform, pause, type Timer } from '../../foundation/platform/index.ts'
 import type { Cluster } from '../engine/index.ts'
-import { checkNodeVersion, defaultTimeoutMs, handlerChannel, inPresentContext, statusOf } from '../engine/index.ts'
+import {
+  checkNodeVersion,
+  defaultTimeoutMs,
+  handlerChannel,
+  inPresentContext,
+  knownOrCreated,
+  statusOf,
+  UnknownTopicError,
+} from '../engine/index.ts'
 import { type Delivery, LockLostError, ShareConsumer } from '../engine/share/index.ts'
 import { connect } from './connect.ts'
 import { DeadLetterWriter } from './dead-letter-writer.ts'
@@ -11,6 +19,7 @@ import { GroupProgress } from './group-progress.ts'
 import { GroupSettings } from './group-settings.ts'
 import { Intake } from './intake.ts'
 import { jobName, RunningJob } from './job.ts'
+import { KeptStates } from './kept-states.ts'
 import { Occurrences } from './occurrences.ts'
 import { checkOptions, checkStopTimeout } from './options.ts'
 import { Outcomes } from './outcomes.ts'
@@ -51,6 +60,7 @@ class JobRunner {
   readonly #settings: GroupSettings
   readonly #outcomes: Outcomes
   readonly #quarantine: Quarantine
+  readonly #keptStates: KeptStates
   readonly #occurrences = new Occurrences()
   readonly #unsaved = new UnsavedJobs()
   /** Acquired jobs that have not begun. */
@@ -92,6 +102,7 @@ class JobRunner {
       },
     })
     this.#quarantine = new Quarantine(cluster.platform, this.#consumer, this.#intake)
+    this.#keptStates = new KeptStates(cluster, options.group, (error, job) => this.#report(error, job))
     this.#outcomes = new Outcomes({
       platform: cluster.platform,
       options: this.#options,
@@ -104,6 +115,7 @@ class JobRunner {
 
   async start(): Promise<Worker> {
     const { group, from, concurrency = 1 } = this.#options
+    await this.#findTopics()
     await this.#consumer.prepare()
     await this.#setUpGroup()
     await this.#consumer.join().catch((error: unknown) => {
@@ -134,6 +146,21 @@ class JobRunner {
     const status = statusOf(this.#isDone ? 'stopped' : this.#consumer.state, this.#progress.read())
     // The group always has partitions, so none means that they are not known.
     return status.partitions.length === 0 ? { ...status, lag: null } : status
+  }
+
+  /** A topic is created only on request, because a worker with a mistyped name would idle without a word. */
+  async #findTopics(): Promise<void> {
+    for (const topic of this.#topics) {
+      if (this.#options.createTopic === true) {
+        await knownOrCreated(this.#cluster, topic)
+        continue
+      }
+      await this.#cluster.topic(topic).catch((cause: unknown) => {
+        if (!(cause instanceof UnknownTopicError)) throw cause
+        const advice = 'If this worker may start before its producers, pass createTopic: true'
+        throw new QueueError(cause.code, `${cause.message.replace(/[^?]$/, '$&.')} ${advice}`, { cause })
+      })
+    }
   }
 
   async #setUpGroup(): Promise<void> {
@@ -176,6 +203,7 @@ class JobRunner {
     } finally {
       this.#isDone = true
       for (const timer of this.#stopTimers) timer.cancel()
+      this.#keptStates.stop()
       this.#intake.close()
       this.#progress.close()
       this.#settings.close()
@@ -188,6 +216,7 @@ class JobRunner {
     if (this.#isDone) return
     this.#consumer.stop()
     this.#outcomes.stop()
+    this.#keptStates.stop()
     if (timeoutMs === Number.POSITIVE_INFINITY) return
     const reason = `The worker was stopped, and its timeout of ${timeoutMs} ms has passed`
     this.#setStopTimer(timeoutMs, () => this.#abort(reason))
@@ -241,6 +270,7 @@ class JobRunner {
     if (this.#hasTimedOut) return delivery.settle('unstarted')
     const running = new RunningJob(delivery)
     if (this.#occurrences.isSuperseded(running.job, delivery)) return delivery.settle('superseded')
+    const kept = this.#keptStates.of(delivery, running)
     let isDone = false
     delivery.onLost = (error) => {
       const reason = queueErrorOf(error)
@@ -250,21 +280,34 @@ class JobRunner {
     }
     this.#freeHandlers--
     this.#handled.add(delivery)
+    if (kept !== undefined && !delivery.isLost && !(await kept.begin())) {
+      this.#onHandlerFree(delivery)
+      return void this.#startJobs()
+    }
     let failure: { readonly error: unknown } | undefined
+    let result: unknown
     try {
-      await (delivery.isLost ? undefined : this.#callHandler(running))
+      result = await (delivery.isLost ? undefined : this.#callHandler(running))
     } catch (error) {
       failure = { error }
-      // The loss of the lock is reported already, and the handler has probably thrown because of it.
-      if (!delivery.isLost) this.#report(error, running.job)
+      // The loss of the lock is reported already, and the handler has probably thrown because of it or of its cancellation.
+      if (!delivery.isLost && !kept?.isCancelled) this.#report(error, running.job)
     }
-    const end = running.end(failure)
-    isDone = end.outcome === 'accept' && !delivery.isLost
-    this.#handled.delete(delivery)
-    this.#freeHandlers++
-    const settled = delivery.isLost ? delivery.settle('release') : this.#outcomes.settle(delivery, running.job, end)
+    const end = running.end(failure, result)
+    kept?.onHandled()
+    // The next delivery of a tracked job finds out by itself whether the job is done.
+    isDone = end.outcome === 'accept' && !delivery.isLost && !kept?.isTracked
+    this.#onHandlerFree(delivery)
+    const settled = delivery.isLost
+      ? delivery.settle('release')
+      : this.#outcomes.settle(delivery, running.job, end, kept)
     if (this.#ready.length > 0) void this.#startJobs()
     await settled
+  }
+
+  #onHandlerFree(delivery: Delivery): void {
+    this.#handled.delete(delivery)
+    this.#freeHandlers++
   }
 
   /** After `jobTimeoutMs` the handler is left behind. */

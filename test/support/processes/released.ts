@@ -28,6 +28,7 @@ export const releaseCommits = {
   '0.9': 'fb1dee3a',
   '0.10': 'c19591f3',
   '0.11': 'd178a4e9',
+  '0.12': '3e3edac4',
 } as const
 
 export type Release = keyof typeof releaseCommits

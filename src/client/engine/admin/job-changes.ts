@@ -1,5 +1,7 @@
 import {
+  jobHeaders,
   jobListLimits,
+  parseJobTerms,
   scheduleHeaders,
   scheduleSuffix,
   type TopicPartition,
@@ -17,8 +19,10 @@ import type { Cluster } from '../cluster.ts'
 import { appendIfEndsAt } from '../conditional-append.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
 import { expectNoError } from '../errors.ts'
+import { noteCancelled } from './job-states.ts'
 import { askLeaders } from './job-surveys.ts'
-import { readRanges } from './queue-records.ts'
+import { KeptRecords } from './kept-records.ts'
+import { headerOf, readRanges } from './queue-records.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
 
 /** `resume` makes a scheduled job due now. */
@@ -43,6 +47,19 @@ export async function changeJob(cluster: Cluster, groupId: string, name: string,
   }
   const hasChanged = await (isTarget ? acknowledge : reschedule)(cluster, groupId, position, change)
   if (!hasChanged) throw new UsageError(`Job ${name} has begun, ended or been replaced meanwhile`)
+  const [record] = change === 'cancel' ? await recordsIn(cluster, position, position.offset + 1) : []
+  const [id, termsText] = [jobHeaders.id, jobHeaders.terms].map((header) => record && headerOf(record, header))
+  const terms = parseJobTerms(termsText ?? '')
+  if (id === undefined || terms === undefined || terms.topic + (isTarget ? '' : scheduleSuffix) !== topic) return
+  // The state of a tracked job is that in one group.
+  if (isTarget && (terms.track?.group ?? groupId) !== groupId) return
+  await noteCancelled(new KeptRecords(cluster, terms.topic, { creates: false }), id, terms, !isTarget)
+}
+
+async function recordsIn(cluster: Cluster, { topic, partition, offset }: Position, endOffset: number) {
+  const records: FetchedRecord[] = []
+  await readRanges(cluster, [{ topic, partition, nextOffset: offset, endOffset }], (each) => records.push(each))
+  return records
 }
 
 /** Opens a share session that fetches nothing, and closes it with the outcome. */
@@ -66,12 +83,9 @@ async function acknowledge(cluster: Cluster, groupId: string, position: Position
 
 /** Appends only while the job is pending. A plain append could bring back a job that has just been delivered. */
 async function reschedule(cluster: Cluster, groupId: string, position: Position, change: JobChange): Promise<boolean> {
-  const { topic, partition, offset } = position
-  const read = async (nextOffset: number, endOffset: number) => {
-    const records: FetchedRecord[] = []
-    await readRanges(cluster, [{ topic, partition, nextOffset, endOffset }], (each) => records.push(each))
-    return records
-  }
+  const { topic, offset } = position
+  const read = (nextOffset: number, endOffset: number) =>
+    recordsIn(cluster, { ...position, offset: nextOffset }, endOffset)
   const survey = (await askLeaders(cluster, groupId, [position], jobListLimits.jobs))[0]?.jobs
   if (!survey) throw new UsageError(`The leader of ${topic} does not list its jobs. It may be loading, or older`)
   const [record] = survey.listed.some((job) => job.offset === offset) ? await read(offset, offset + 1) : []

@@ -1,4 +1,4 @@
-import { partitionName, scheduleHeaders, statedDueTime } from '../../../foundation/base/index.ts'
+import { partitionName, scheduleHeaders, statedDueTime, statedExpiry } from '../../../foundation/base/index.ts'
 import { lastHeader } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
@@ -72,7 +72,8 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
   const isComplete = await scan(topic, (record) => {
     if (record.key === null) return
     const name = `${record.partition} ${record.key.toString('latin1')}`
-    if (record.value === null) return void pending.delete(name)
+    const isKept = statedExpiry((header) => headerOf(record, header), record.timestamp)?.due.ok
+    if (record.value === null || isKept) return void pending.delete(name)
     const repeat = headerOf(record, scheduleHeaders.repeat) ?? null
     const due = statedDueTime((header) => headerOf(record, header), record.timestamp)?.due
     pending.set(name, {

@@ -14,6 +14,7 @@ import { earliest, latest, listOffsets } from '../offsets.ts'
 import { deadLetterTopicKey, groupSettingsOf } from '../queue-topics.ts'
 import { describeConfigs } from './configs.ts'
 import { type FailedJob, scanFailed } from './failed-jobs.ts'
+import { type GroupLimits, groupLimitsOf } from './group-limits.ts'
 import { askLeaders, type JobProgress, listedJobs, progressOf } from './job-surveys.ts'
 import { type OpenJob, scanScheduled, type TopicScan } from './queue-records.ts'
 import { fetchShareOffsets, type ShareOffset } from './share-offsets.ts'
@@ -34,12 +35,16 @@ type QueueCounts = {
   /** False if `waiting` is an upper bound, because it may include transaction markers. */
   readonly isWaitingExact: boolean
   readonly progress: JobProgress | null
+  /** Unique jobs whose id was held, since the leader of the schedule topic took over. */
+  readonly dropped: number
 }
 
 export interface QueueDescription {
   readonly groupId: string
   readonly workers: number
   readonly deadLetterTopic: string | null
+  readonly isPaused: boolean
+  readonly limits: GroupLimits
   readonly topics: readonly QueueCounts[]
   /** These three have the earliest jobs, up to the survey's limit. Only Rookery tells the first two. */
   readonly waitingJobs: readonly OpenJob[]
@@ -55,6 +60,7 @@ interface Scheduled {
   readonly count: number
   readonly jobs: readonly OpenJob[]
   readonly isComplete: boolean
+  readonly dropped?: number
 }
 
 /** Describes share groups as queues. A topic that several of them use is read once. */
@@ -81,7 +87,9 @@ export class QueueSurvey {
         return undefined
       })
     const { workers, offsets } = await this.#groupOf(groupId)
-    const deadLetterTopic = (await unlessFailed(this.#deadLetterTopicOf(groupId))) ?? null
+    const settings = (await unlessFailed(groupSettingsOf(this.#cluster, groupId))) ?? new Map<string, string>()
+    const deadLetterTopic = settings.get(deadLetterTopicKey) || null
+    const { isPaused, limits } = groupLimitsOf(settings)
     const failed = deadLetterTopic === null ? undefined : await unlessFailed(this.#failedOf(groupId, deadLetterTopic))
     const topics: QueueCounts[] = []
     const lists = { waiting: [] as OpenJob[], running: [] as OpenJob[], scheduled: [] as OpenJob[] }
@@ -100,6 +108,7 @@ export class QueueSurvey {
         ),
         isWaitingExact,
         progress: progressOf(answers),
+        dropped: scheduled?.dropped ?? 0,
       })
       for (const [state, list] of Object.entries(lists)) list.push(...listedJobs(answers, state, topic))
       lists.scheduled = lists.scheduled.concat(scheduled?.jobs ?? [])
@@ -118,7 +127,8 @@ export class QueueSurvey {
       runningJobs: first(lists.running),
       scheduledJobs: first(lists.scheduled),
     }
-    return { groupId, workers, deadLetterTopic, topics, ...open, failedJobs: failed?.jobs ?? [], problems }
+    const failedJobs = failed?.jobs ?? []
+    return { groupId, workers, deadLetterTopic, isPaused, limits, topics, ...open, failedJobs, problems }
   }
 
   /** The counts of a topic that no group has read. All its offsets count as waiting. */
@@ -201,7 +211,8 @@ export class QueueSurvey {
     const answers = mayAsk ? await askLeaders(this.#cluster, groupId, partitions, this.#maxListed) : []
     if (answers.length === partitions.length && answers.every(({ jobs }) => jobs !== null)) {
       const count = answers.reduce((sum, { jobs }) => sum + jobs!.scheduled, 0)
-      return { count, jobs: listedJobs(answers, 'scheduled', target), isComplete: true }
+      const dropped = answers.reduce((sum, { jobs }) => sum + jobs!.dropped, 0)
+      return { count, jobs: listedJobs(answers, 'scheduled', target), isComplete: true, dropped }
     }
     const { jobs, isComplete } = await scanScheduled(this.#scan, topic)
     return {

@@ -38,6 +38,8 @@ const fetchMaxBytes = 4 * 1024 * 1024
 const maxSleepMs = 1000
 /** A short job or a fetch under way frees its slot within this time, which spares a called session its decline. */
 const slotWaitMs = 3
+/** While its own jobs keep the group at its limit, a session fetches when one ends, or after this time. */
+const limitRestMs = 100
 
 /** With these errors a broker says that it holds no locks in the partition. */
 const notLeaderCodes: ReadonlySet<number> = new Set([
@@ -75,6 +77,8 @@ export class ShareSession {
   /** Replaced by the duration in each response that has one. */
   #lockDurationMs = 30_000
   #fetchAtMs = 0
+  /** The end of a job also ends the rest until `#fetchAtMs`. */
+  #restsAtLimit = false
   #acknowledgeAtMs = 0
   #state: 'running' | 'draining' | 'aborted' = 'running'
 
@@ -148,6 +152,7 @@ export class ShareSession {
     const { slots, brokerId, cluster } = this.#options
     if (this.#connection?.isOpen === false) this.disconnect(`The connection to broker ${brokerId} was closed`)
     const due = this.#takeDue()
+    if (this.#restsAtLimit && due.size > 0) this.#fetchAtMs = 0
     const joint = this.#reserveJointly(due)
     if (joint !== undefined) {
       await this.#fetch(joint, due)
@@ -230,12 +235,14 @@ export class ShareSession {
     const deliveries: Delivery[] = []
     let failure: unknown
     let hasRecords = false
+    this.#restsAtLimit = false
     try {
       const response = await this.#requestRecords(grant, due)
       const results = resultsOf(response, (each) => [each.acknowledgeErrorCode, each.acknowledgeErrorMessage])
       if (due.size > 0) this.#noteAcknowledged(this.#confirm(due, results))
       failure = this.#take(response, deliveries)
       hasRecords = response.watch?.hasRecords === true
+      this.#restsAtLimit = response.isAtLimit && failure === undefined
       if (hasRecords && grant.maxRecords === 0) this.#declineAtMs = this.#nowMs + slotWaitMs
     } catch (error) {
       failure = error
@@ -250,7 +257,8 @@ export class ShareSession {
     if (this.#state !== 'running') return
     if (failure === undefined) this.#fetchOutage.clear()
     else onStaleMetadata()
-    const delayMs = failure === undefined ? grant.restMs : this.#fetchOutage.failed(failure)
+    const restMs = this.#restsAtLimit ? limitRestMs : grant.restMs
+    const delayMs = failure === undefined ? restMs : this.#fetchOutage.failed(failure)
     // One bad partition must not slow down the others.
     this.#fetchAtMs =
       (deliveries.length > 0 || hasRecords) && !(slots.isStarting && failure !== undefined) ? 0 : this.#nowMs + delayMs
@@ -275,6 +283,7 @@ export class ShareSession {
       batchSize: maxRecords,
       runsJobs: true,
       watches: maxRecords === 0 && maxWaitMs > 0,
+      endsAtLimit: this.#locks.size > 0,
       shareAcquireMode: shareAcquireModes.recordLimit,
       topics: topicsOf(named),
       forgottenTopicsData: removed.map(([topicId, partitions]) => ({

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { jobRecordOf } from '../../../../src/client/queue/job-record.ts'
 
 const recordOf = (value: unknown, options?: unknown) =>
-  jobRecordOf(value, options, 'add', { newId: () => 'new', now: () => 7 })
+  jobRecordOf(value, options, 'add', { topic: 'emails', newId: () => 'new', now: () => 7 })
 
 test.each<[unknown, object]>([
   [undefined, { isScheduled: false, key: undefined, headers: ['job-id=new'] }],
@@ -10,6 +10,7 @@ test.each<[unknown, object]>([
     { key: 'k', id: 'a', headers: { x: 'y' } },
     { isScheduled: false, key: 'k', headers: ['x=y', 'job-id=a'] },
   ],
+  [{ delay: -1 }, { isScheduled: true, key: 'new', headers: ['job-id=new', 'deliver-after=0'] }],
   [{ delay: 0 }, { isScheduled: true, key: 'new', headers: ['job-id=new', 'deliver-after=0'] }],
   [
     { delay: '1h', key: 'k', id: 'a' },
@@ -42,7 +43,7 @@ test.each([
   [{ at: '2030-01-01T12:00' }, 'at is 2030-01-01T12:00: a time without a zone is ambiguous'],
   [{ at: 1_900_000_000 }, 'if these are seconds'],
   [{ at: new Date(Number.NaN) }, 'at is Invalid Date: expected'],
-  [{ delay: -1 }, 'delay is -1: expected milliseconds, or a duration'],
+  [{ delay: '-1s' }, 'delay is -1s: expected milliseconds, or a duration'],
   [{ delay: null }, 'delay is null'],
   [{ delay: 1, at: 0 }, 'delay and at cannot be set together'],
   [{ jobId: 'a' }, 'jobId is not an option of add: did you mean id?'],

@@ -1,0 +1,36 @@
+/** Unique and tracked jobs, and the limits of a group, need `schedule.version` 2. An older broker would ignore their headers. */
+import { RookeryError, suggested } from '../../../foundation/base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { RequestRefusedError } from '../errors.ts'
+import { featuresOf } from './features.ts'
+
+const feature = 'schedule.version'
+const level = 2
+
+export class JobIdsOffError extends RookeryError {
+  override readonly code = 'SCHEDULE_VERSION_TOO_LOW'
+
+  /** `isRookery` is false for a cluster without the feature at any level. */
+  constructor(isRookery: boolean, cause?: unknown) {
+    const remedy = isRookery
+      ? `Upgrade every node to Rookery 0.13 or later, then run ${suggested`rookery features upgrade ${feature}`}`
+      : 'This cluster has no such feature: only Rookery has it, from 0.13 on'
+    super(`Unique and tracked jobs, and the pause and limits of a group, need ${feature} ${level}. ${remedy}`, {
+      cause,
+    })
+  }
+}
+
+/** Returns false if a broker supports the level, but the cluster has not raised it. Throws `JobIdsOffError` if it doesn't. */
+export async function hasJobIds(cluster: Cluster): Promise<boolean> {
+  const { finalized, supported } = await cluster.retrying(async () => await featuresOf(await cluster.any()))
+  if ((supported.get(feature) ?? 0) < level) throw new JobIdsOffError(supported.has(feature))
+  return (finalized.get(feature) ?? 0) >= level
+}
+
+/** A broker at level 1 names the level. One of an earlier release does not know a kept record, or a limit of a group. */
+export function withLevelFault(error: unknown): unknown {
+  const signs = [`need ${feature} ${level}`, 'A scheduled record needs a header', 'Unknown group config']
+  const isOff = error instanceof RequestRefusedError && signs.some((sign) => error.message.includes(sign))
+  return isOff ? new JobIdsOffError(true, error) : error
+}

@@ -1,0 +1,98 @@
+import { counted, RookeryError } from '../../../foundation/base/index.ts'
+import { ErrorCode } from '../../../foundation/protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { connectionFaultText, RequestRefusedError, UnknownTopicError } from '../errors.ts'
+import { JobIdsOffError } from './job-ids-level.ts'
+import { findJob, heldUntilMs, type JobStatus } from './job-states.ts'
+import { KeptRecords } from './kept-records.ts'
+import type { QueueDescription, QueueSurvey } from './queues.ts'
+
+/** A job with the id that was searched for. A field that is not known is null. */
+interface JobMatch {
+  readonly topic: string
+  readonly state: JobStatus['state']
+  /** The position of its record, as in `OpenJob` and `FailedJob`. */
+  readonly name: string | null
+  /** The last attempt that has begun. Only a tracked job tells it. */
+  readonly attempt: number | null
+  /** Set while it is scheduled. */
+  readonly dueTimestamp: number | null
+  /** As JSON. Bytes are a string in base64. */
+  readonly result: string | null
+  readonly error: string | null
+}
+
+export interface JobSearch {
+  readonly jobs: readonly JobMatch[]
+  /** The topics in which a unique job with this id would be dropped now. */
+  readonly holds: readonly { readonly topic: string; readonly untilTimestamp: number }[]
+  /** The reasons why a job with this id may be missing. */
+  readonly problems: readonly string[]
+}
+
+const unknown = { name: null, attempt: null, dueTimestamp: null, result: null, error: null }
+
+/**
+ * Finds the jobs of a share group by their id. A pending or tracked job is looked up. Any other is found only in the lists of
+ * `survey`, and not once it is done.
+ */
+export async function searchJobs(
+  cluster: Cluster,
+  survey: QueueSurvey,
+  groupId: string,
+  id: string,
+): Promise<JobSearch> {
+  const queue = await survey.describe(groupId)
+  const jobs = listedMatches(queue, id)
+  const holds: JobSearch['holds'][number][] = []
+  const problems: string[] = []
+  for (const { topic } of queue.topics) {
+    const records = new KeptRecords(cluster, topic, { creates: false })
+    try {
+      const [found, untilTimestamp] = await Promise.all([findJob(records, id), heldUntilMs(records, id)])
+      if (untilTimestamp !== undefined) holds.push({ topic, untilTimestamp })
+      if (found === undefined || (found.queued?.group ?? groupId) !== groupId) continue
+      const { state, attempt, result, error = null } = found.status
+      // A cancelled job stays in its list until a worker has passed over it.
+      const isSame = (job: JobMatch) =>
+        job.topic === topic && (job.state === state || (state === 'cancelled' && job.state !== 'failed'))
+      const index = jobs.findLastIndex(isSame)
+      const listed = index < 0 ? { ...unknown, dueTimestamp: found.dueMs ?? null } : jobs.splice(index, 1)[0]!
+      const text = JSON.stringify(Buffer.isBuffer(result) ? result.toString('base64') : result) ?? null
+      jobs.push({ ...listed, topic, state, attempt, result: text, error })
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      if (!hasNoKeptRecords(error)) problems.push(connectionFaultText(error))
+    }
+  }
+  return { jobs, holds, problems: [...problems, ...(jobs.length === 0 ? unsearchedOf(queue) : [])] }
+}
+
+function listedMatches(queue: QueueDescription, id: string): JobMatch[] {
+  const open = (['scheduled', 'waiting', 'running'] as const).flatMap((state) =>
+    queue[`${state}Jobs`]
+      .filter((job) => job.id === id)
+      .map(({ topic, name, dueTimestamp }) => {
+        return { ...unknown, topic, state, name, dueTimestamp: state === 'scheduled' ? dueTimestamp : null }
+      }),
+  )
+  const failed = queue.failedJobs
+    .filter((job) => job.id === id)
+    .map(({ topic, name, error }) => ({ ...unknown, topic, state: 'failed' as const, name, error }))
+  return [...failed, ...open]
+}
+
+/** The topic has no schedule topic, or one that cannot have unique and tracked jobs. */
+function hasNoKeptRecords(error: RookeryError): boolean {
+  const isUnfit = error instanceof RequestRefusedError && error.errorCode === ErrorCode.INVALID_CONFIG
+  return isUnfit || error instanceof UnknownTopicError || error instanceof JobIdsOffError
+}
+
+function unsearchedOf(queue: QueueDescription): string[] {
+  return (['waiting', 'running', 'scheduled', 'failed'] as const).flatMap((state) => {
+    const { length } = queue[`${state}Jobs`]
+    const count = queue.topics.reduce((sum, counts) => sum + (counts[state] ?? 0), 0)
+    const isCut = count > length || queue.topics.some(({ partial }) => partial.some((name) => name === state))
+    return isCut ? `Only ${counted(length, `${state} job`)} could be searched for one that is not tracked` : []
+  })
+}

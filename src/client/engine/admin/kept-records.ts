@@ -1,0 +1,159 @@
+import {
+  type Deferred,
+  Deque,
+  deferred,
+  keptHeaders,
+  keptKey,
+  type Offset,
+  scheduleSuffix,
+} from '../../../foundation/base/index.ts'
+import { nextTurn } from '../../../foundation/platform/index.ts'
+import { apis, ErrorCode, type FoundJobs } from '../../../foundation/protocol/index.ts'
+import type { Cluster, TopicMetadata } from '../cluster.ts'
+import { expectNoError, RequestRefusedError, UnknownTopicError } from '../errors.ts'
+import { type OutgoingRecord, Producer } from '../producer/index.ts'
+import { ensureScheduleTopic } from '../queue-topics.ts'
+import { JobIdsOffError, withLevelFault } from './job-ids-level.ts'
+
+/** The records of one lookup, as they were at one instant. */
+export interface Found {
+  /** The broker's time. */
+  readonly nowMs: number
+  /** The longest time for which the queue may keep a job that has not run. May be Infinity. */
+  readonly maxJobAgeMs: number
+  readonly pending: FoundJobs['lookups'][number]['pending']
+  /** By name. One that is missing here does not exist. */
+  readonly kept: ReadonlyMap<string, { readonly untilMs: number; readonly text: string }>
+}
+
+interface Question {
+  readonly id: string | null
+  readonly keptNames: readonly string[]
+  readonly afterOffset: Offset
+  readonly deadlineMs: number
+  readonly answer: Deferred<Found>
+}
+
+/** With the largest results, a response to so many has 3 MB. */
+const maxLookupsPerRequest = 200
+
+/** A kept record. Its value is written as JSON. */
+export function keptRecord(name: string, value: object, life: { untilMs: number } | { forMs: number }): OutgoingRecord {
+  const header =
+    'untilMs' in life
+      ? { key: keptHeaders.until, value: Buffer.from(new Date(life.untilMs).toISOString()) }
+      : { key: keptHeaders.duration, value: Buffer.from(`${life.forMs}`) }
+  return { key: keptKey(name), value: Buffer.from(JSON.stringify(value)), headers: [header] }
+}
+
+/** Reads and writes the kept records in the schedule topic of one queue. Concurrent calls share requests. */
+export class KeptRecords {
+  readonly cluster: Cluster
+  readonly topic: string
+  readonly #findTopic: () => Promise<TopicMetadata>
+  readonly #producer: Producer
+  readonly #questions = new Deque<Question>()
+  #isAsking = false
+
+  /** With `creates`, a missing schedule topic is created. Otherwise calls reject with `UnknownTopicError`. */
+  constructor(cluster: Cluster, target: string, { creates }: { readonly creates: boolean }) {
+    this.cluster = cluster
+    this.topic = target + scheduleSuffix
+    this.#findTopic = () =>
+      cluster.topic(this.topic).catch(async (error: unknown) => {
+        if (!creates || !(error instanceof UnknownTopicError)) throw error
+        return await cluster.topic(await cluster.retrying(() => ensureScheduleTopic(cluster, target)))
+      })
+    this.#producer = new Producer(cluster, { findTopic: this.#findTopic, partitioner: () => 0 })
+  }
+
+  /** Appends the records in this order. Resolves with the offset of the last. */
+  async write(records: readonly OutgoingRecord[]): Promise<Offset> {
+    try {
+      const sent = await Promise.all(records.map((record) => this.#producer.send(this.topic, record)))
+      return sent.at(-1)!.offset
+    } catch (error) {
+      throw withLevelFault(error)
+    }
+  }
+
+  /** Writes a record that expires at once. That shows that this user can write others, and raises a single node's level. */
+  async probe(): Promise<void> {
+    await this.write([keptRecord('probe', {}, { forMs: 0 })])
+  }
+
+  /**
+   * Finds the pending record of `id`, and some kept records. The result reflects every write that was acknowledged before the
+   * call. With `afterOffset` it need only reflect the log up to that write, which is cheaper.
+   */
+  lookUp(id: string | null, keptNames: readonly string[], afterOffset: Offset = -1): Promise<Found> {
+    const { awake, timeoutMs } = this.cluster
+    const answer = deferred<Found>()
+    this.#questions.pushBack({ id, keptNames, afterOffset, deadlineMs: awake.clock.monotonic() + timeoutMs, answer })
+    void this.#askAll()
+    return answer.promise
+  }
+
+  async #askAll(): Promise<void> {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    while (this.#questions.length > 0) {
+      // The other callers of this turn join the request.
+      await nextTurn(this.cluster.platform.timers)
+      const count = Math.min(this.#questions.length, maxLookupsPerRequest)
+      const questions = Array.from({ length: count }, () => this.#questions.popFront()!)
+      try {
+        this.#take(questions, await this.cluster.retrying(() => this.#request(questions)))
+      } catch (error) {
+        for (const { answer } of questions) answer.reject(error)
+      }
+    }
+    this.#isAsking = false
+  }
+
+  async #request(questions: readonly Question[]): Promise<FoundJobs> {
+    const { cluster, topic } = this
+    await this.#findTopic()
+    const leaderId = await cluster.leaderIdOf(topic, 0)
+    const offsets = questions.map(({ afterOffset }) => afterOffset)
+    const jobLookups = {
+      topicName: topic,
+      afterOffset: offsets.includes(-1) ? -1 : Math.max(...offsets),
+      lookups: questions.map(({ id, keptNames }) => ({ id, keptNames })),
+    }
+    // The broker may hold the request for a moment, and the writes must not wait behind it.
+    const call = async () =>
+      await (await cluster.broker(leaderId, 'lookups')).call(apis.DescribeShareGroupOffsets, { groups: [], jobLookups })
+    const { foundJobs } = await cluster.unlessReplaced(leaderId, { partitions: [{ topic, partition: 0 }] }, call())
+    if (foundJobs === null) throw new JobIdsOffError(true)
+    if (foundJobs.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) cluster.distrustSourceOf({ topic })
+    expectNoError(`Topic ${topic}`, foundJobs.errorCode, foundJobs.errorMessage)
+    return foundJobs
+  }
+
+  #take(questions: readonly Question[], { lookups, maxJobAgeMs }: FoundJobs): void {
+    const nowMs = this.cluster.awake.clock.monotonic()
+    for (const [index, question] of questions.entries()) {
+      const found = lookups[index]
+      if (found?.isAnswered) {
+        const kept = found.kept.map(({ index, untilMs, value }) => {
+          return [question.keptNames[index]!, { untilMs, text: value.toString() }] as const
+        })
+        question.answer.resolve({
+          nowMs: found.nowMs,
+          maxJobAgeMs: maxJobAgeMs < 0 ? Number.POSITIVE_INFINITY : maxJobAgeMs,
+          pending: found.pending,
+          kept: new Map(kept),
+        })
+      } else if (nowMs < question.deadlineMs) this.#questions.pushBack(question)
+      else question.answer.reject(this.#unanswered())
+    }
+  }
+
+  #unanswered(): RequestRefusedError {
+    const causes =
+      'Its leader may be loading it, a producer may have an open transaction in it, or a batch may be damaged'
+    const message = `A lookup of a job got no answer within ${this.cluster.timeoutMs} ms. ${causes}. \`rookery doctor\` can tell`
+    return new RequestRefusedError(`Topic ${this.topic}`, ErrorCode.REQUEST_TIMED_OUT, message)
+  }
+}

@@ -1,0 +1,115 @@
+import { maxTimerMs, severalPartitionsFault } from '../../foundation/base/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import {
+  type CancelOutcome,
+  type Cluster,
+  cancelJob,
+  ensureScheduleTopic,
+  findJob,
+  followJob,
+  forgetId,
+  hasJobIds,
+  type JobStatus,
+  KeptRecords,
+} from '../engine/index.ts'
+import { QueueError } from './errors.ts'
+import type { WaitOptions } from './types.ts'
+
+/** A wait looks again after a tenth of the time that it has lasted, within these bounds. */
+const minPollMs = 2
+const maxPollMs = 500
+
+/** The calls of a queue that address a job by its id. */
+export class JobIds {
+  readonly #cluster: Cluster
+  readonly #topic: string
+  readonly #records: KeptRecords
+  /** Each ends one `wait` with an error. */
+  readonly #waits = new Set<(error: unknown) => void>()
+  #preparing: Promise<void> | undefined
+  #isPrepared = false
+
+  constructor(cluster: Cluster, topic: string) {
+    this.#cluster = cluster
+    this.#topic = topic
+    this.#records = new KeptRecords(cluster, topic, { creates: true })
+  }
+
+  /** Rejects unless the cluster honours the terms of a job. Undefined once it has shown that. */
+  prepare(): Promise<void> | undefined {
+    if (this.#isPrepared) return undefined
+    this.#preparing ??= this.#prepare().finally(() => {
+      this.#preparing = undefined
+    })
+    return this.#preparing
+  }
+
+  async get(id: string): Promise<JobStatus | undefined> {
+    const job = await findJob(this.#records, id)
+    return job?.isTracked ? job.status : undefined
+  }
+
+  cancel(id: string): Promise<CancelOutcome> {
+    return cancelJob(this.#records, id)
+  }
+
+  async forget(id: string): Promise<void> {
+    await this.prepare()
+    await forgetId(this.#records, id)
+  }
+
+  /** `added` settles when the jobs that were added before this call are stored. */
+  async wait(id: string, { timeoutMs, signal }: WaitOptions, added: Promise<unknown>): Promise<unknown> {
+    signal?.throwIfAborted()
+    const { promise: ended, reject: end } = Promise.withResolvers<never>()
+    const abort = () => end(signal!.reason)
+    const timeOut = () =>
+      end(new QueueError('WAIT_TIMEOUT', `Job ${id} has not ended within ${timeoutMs} ms. It is not cancelled`))
+    const { timers } = this.#cluster.platform
+    const timer = timeoutMs === undefined || timeoutMs > maxTimerMs ? undefined : timers.set(timeoutMs, timeOut)
+    signal?.addEventListener('abort', abort)
+    this.#waits.add(end)
+    try {
+      return await Promise.race([ended, added.then(() => this.#poll(id, () => this.#waits.has(end)))])
+    } finally {
+      this.#waits.delete(end)
+      signal?.removeEventListener('abort', abort)
+      timer?.cancel()
+    }
+  }
+
+  /** Rejects the waits. A job may take days, so closing the queue cannot wait for them. */
+  endWaits(error: QueueError): void {
+    for (const end of this.#waits) end(error)
+  }
+
+  async #prepare(): Promise<void> {
+    const cluster = this.#cluster
+    const isRaised = await hasJobIds(cluster)
+    const name = await cluster.retrying(() => ensureScheduleTopic(cluster, this.#topic))
+    const fault = severalPartitionsFault(name, (await cluster.topic(name)).partitions.length)
+    if (fault !== undefined) throw new QueueError('CONFIG_INVALID', fault)
+    // An older leader would take the job, and ignore its terms. It refuses a kept record.
+    if (!isRaised) await this.#records.probe()
+    this.#isPrepared = true
+  }
+
+  /** Once a job has reached the queue, the wait stays with it. With a busy id, the latest job might never have ended. */
+  async #poll(id: string, isWanted: () => boolean): Promise<unknown> {
+    const { clock, timers } = this.#cluster.platform
+    const startMs = clock.monotonic()
+    let job = await findJob(this.#records, id)
+    while (job?.isTracked) {
+      const { state, result, error } = job.status
+      if (state === 'done') return result
+      if (state === 'failed') throw new QueueError('JOB_FAILED', `Job ${id} has failed: ${error}`)
+      if (state === 'cancelled') throw new QueueError('JOB_CANCELLED', `Job ${id} was cancelled`)
+      const pauseMs = Math.min(maxPollMs, Math.max(minPollMs, (clock.monotonic() - startMs) / 10))
+      await pause(timers, pauseMs, { keepsAlive: true })
+      if (!isWanted()) return undefined
+      job = await (job.queued === undefined ? findJob(this.#records, id) : followJob(this.#records, id, job.queued))
+    }
+    const causes = 'It was never added, is not tracked, or reached the queue longer ago than track.for'
+    throw new QueueError('JOB_UNKNOWN', `The queue ${this.#topic} has no state of a job ${id}. ${causes}`)
+  }
+}

@@ -1,0 +1,266 @@
+/**
+ * The worker's side of unique and tracked jobs: it frees their ids, stores their states, and looks for their cancellation.
+ * `foundation/base/job-terms.ts` lists the kept records.
+ *
+ * A job's end is stored before the job is acknowledged. If the worker dies in between, the job is delivered again, and the next
+ * worker finds that it is done. The other order could leave a finished job as running for ever.
+ */
+import { types } from 'node:util'
+import {
+  type JobTerms,
+  jobHeaders,
+  type KeptKind,
+  keptName,
+  messageOf,
+  parseJobTerms,
+} from '../../foundation/base/index.ts'
+import { pause, type Timer } from '../../foundation/platform/index.ts'
+import { backoffMs, type Cluster, type Failure, KeptRecords, keptRecord, type OutgoingRecord } from '../engine/index.ts'
+import type { Delivery } from '../engine/share/index.ts'
+import { QueueError, queueErrorOf } from './errors.ts'
+import { jobName, type RunningJob } from './job.ts'
+import type { Job } from './types.ts'
+
+const maxResultBytes = 16 * 1024
+const maxErrorLength = 2000
+/** A running job's cancellation is looked for this often. */
+const cancelCheckMs = 2000
+/** After a failed write, a job keeps its slot for up to this time. A refusal is instant, and would race through a backlog. */
+const maxPauseMs = 1000
+
+/** What the jobs of one worker share. */
+interface Shared {
+  readonly cluster: Cluster
+  readonly report: (error: QueueError, job: Job) => void
+  /** Writes and lookups that have failed in a row. */
+  failures: number
+  isStopping: boolean
+}
+
+/** The schedule topic of one queue. */
+interface Store {
+  readonly records: KeptRecords
+  /** A write has succeeded. */
+  isWritable: boolean
+}
+
+export class KeptStates {
+  readonly #shared: Shared
+  readonly #groupId: string
+  /** By the queue's topic. */
+  readonly #stores = new Map<string, Store>()
+
+  constructor(cluster: Cluster, groupId: string, report: Shared['report']) {
+    this.#shared = { cluster, report, failures: 0, isStopping: false }
+    this.#groupId = groupId
+  }
+
+  /** Undefined for a job that needs nothing from this worker. */
+  of(delivery: Delivery, running: RunningJob): KeptState | undefined {
+    const { job } = running
+    const text = job.header(jobHeaders.terms)
+    // A job that was copied to Kafka has no schedule topic there.
+    const terms = text === undefined || delivery.facts === undefined ? undefined : parseJobTerms(text)
+    if (terms?.topic !== job.topic) return undefined
+    const track = terms.track?.group === this.#groupId ? terms.track : undefined
+    if (track === undefined && terms.unique?.until === undefined) return undefined
+    const store = this.#stores.get(job.topic) ?? {
+      records: new KeptRecords(this.#shared.cluster, job.topic, { creates: true }),
+      isWritable: false,
+    }
+    this.#stores.set(job.topic, store)
+    return new KeptState(this.#shared, store, { ...terms, track }, delivery, running)
+  }
+
+  /** From now on, an end that cannot be stored gives its job back. */
+  stop(): void {
+    this.#shared.isStopping = true
+  }
+}
+
+/** One delivery of a unique or tracked job. A method that resolves with false has settled the delivery itself. */
+export class KeptState {
+  /** The job was cancelled while its handler ran. */
+  isCancelled = false
+  readonly #shared: Shared
+  readonly #store: Store
+  readonly #terms: JobTerms
+  readonly #delivery: Delivery
+  readonly #running: RunningJob
+  readonly #queuedAtMs: number
+  /** Set while the handler runs. */
+  #cancelTimer: Timer | undefined
+
+  constructor(shared: Shared, store: Store, terms: JobTerms, delivery: Delivery, running: RunningJob) {
+    this.#shared = shared
+    this.#store = store
+    this.#terms = terms
+    this.#delivery = delivery
+    this.#running = running
+    const text = running.job.header(jobHeaders.queuedAt) ?? ''
+    // The broker leaves the header out if the record would be too large with it.
+    this.#queuedAtMs = /^\d{1,14}$/.test(text) ? Number(text) : running.job.timestamp
+  }
+
+  get isTracked(): boolean {
+    return this.#terms.track !== undefined
+  }
+
+  /** Call before the handler. Resolves with false if the handler must not run. */
+  async begin(): Promise<boolean> {
+    let ended: 'done' | 'cancel' | undefined
+    try {
+      ended = await this.#announce()
+    } catch (error) {
+      const waitMs = await this.#onFailure('has not begun, because its state cannot be stored or read', error)
+      this.#delivery.settle('unstarted', waitMs)
+      return false
+    }
+    if (ended === 'done') this.#delivery.settle('done')
+    else if (ended === 'cancel') await this.endCancelled()
+    else if (this.isTracked) this.#watchForCancel()
+    return ended === undefined
+  }
+
+  /** Call when the handler has ended. */
+  onHandled(): void {
+    this.#cancelTimer?.cancel()
+    this.#cancelTimer = undefined
+  }
+
+  /** Call before the job is acknowledged. */
+  storeDone(result: unknown): Promise<boolean> {
+    return this.#storeEnd('done', this.isTracked ? this.#fieldsOf(result) : {})
+  }
+
+  storeFailed({ message }: Failure): Promise<boolean> {
+    return this.#storeEnd('failed', { error: message.slice(0, maxErrorLength) })
+  }
+
+  /** Call before the job is released for another attempt. If this write fails, the job only reads as running for longer. */
+  async storeRetry(failure: Failure | undefined): Promise<void> {
+    await this.#storePause({ state: 'scheduled', error: failure?.message.slice(0, maxErrorLength) })
+  }
+
+  /** Settles a job that was cancelled. */
+  async endCancelled(): Promise<void> {
+    await this.#storePause({ state: 'waiting' })
+    this.#delivery.settle('superseded')
+  }
+
+  /** Resolves with the record that says that the job must not run, if there is one. */
+  async #announce(): Promise<'done' | 'cancel' | undefined> {
+    const written = [...this.#freeing('started'), ...this.#state('run', { state: 'running' })]
+    if (written.length === 0) {
+      // A missing permission must show before the handler runs, or the job would run again and again.
+      if (!this.#store.isWritable) await this.#store.records.probe()
+      this.#store.isWritable = true
+      return undefined
+    }
+    const offset = await this.#write(written)
+    if (!this.isTracked) return undefined
+    const kinds = ['done', 'cancel'] as const
+    const { kept } = await this.#store.records.lookUp(
+      null,
+      kinds.map((kind) => this.#nameOf(kind)),
+      offset,
+    )
+    return kinds.find((kind) => kept.has(this.#nameOf(kind)))
+  }
+
+  #watchForCancel(): void {
+    const check = async () => {
+      // The worker reports an outage itself, and the next check may succeed.
+      const found = await this.#store.records.lookUp(null, [this.#nameOf('cancel')]).catch(() => undefined)
+      if (this.#cancelTimer === undefined || this.#delivery.isLost) return
+      if (!found?.kept.size) return this.#watchForCancel()
+      this.isCancelled = true
+      this.#running.abort(new QueueError('JOB_CANCELLED', `Job ${this.#running.job.id} was cancelled`))
+    }
+    const { timers, clock } = this.#shared.cluster.platform
+    // All jobs of a worker are checked at the same instants, and so share a request.
+    const delayMs = cancelCheckMs - (clock.monotonic() % cancelCheckMs)
+    this.#cancelTimer = timers.set(delayMs, () => void check())
+  }
+
+  /** Tries for as long as the worker has the lock. Giving the job back would run its handler again. */
+  async #storeEnd(kind: 'done' | 'failed', fields: object): Promise<boolean> {
+    const written = [...this.#freeing('finished'), ...this.#state(kind, fields)]
+    while (written.length > 0) {
+      try {
+        await this.#write(written)
+        break
+      } catch (error) {
+        const waitMs = await this.#onFailure('has ended, but that cannot be stored yet', error)
+        if (!this.#delivery.isLost && !this.#shared.isStopping) continue
+        this.#delivery.settle('unstarted', waitMs)
+        return false
+      }
+    }
+    return true
+  }
+
+  async #storePause(fields: object): Promise<void> {
+    if (!this.isTracked) return
+    await this.#write(this.#state('run', fields)).catch((error: unknown) =>
+      this.#onFailure('no longer runs, but that cannot be stored', error),
+    )
+  }
+
+  async #write(written: readonly OutgoingRecord[]): Promise<number> {
+    const offset = await this.#store.records.write(written)
+    this.#store.isWritable = true
+    this.#shared.failures = 0
+    return offset
+  }
+
+  /** Reports the failure, and pauses. Resolves with the backoff for the job. */
+  async #onFailure(effect: string, cause: unknown): Promise<number> {
+    const { cluster, report } = this.#shared
+    const { job } = this.#running
+    const message = `Job ${jobName(job)} ${effect}: ${messageOf(queueErrorOf(cause))}`
+    report(new QueueError('JOB_STATE_FAILED', message, { cause }), job)
+    const waitMs = backoffMs({}, ++this.#shared.failures, cluster.platform.random.float())
+    await pause(cluster.platform.timers, Math.min(waitMs, maxPauseMs))
+    return waitMs
+  }
+
+  #freeing(moment: 'started' | 'finished'): OutgoingRecord[] {
+    const { unique } = this.#terms
+    if (unique?.until !== moment) return []
+    return [keptRecord(this.#nameOf('free'), {}, { untilMs: this.#queuedAtMs + unique.forMs })]
+  }
+
+  #state(kind: KeptKind, fields: object): OutgoingRecord[] {
+    const { track } = this.#terms
+    if (track === undefined) return []
+    const value = { attempt: this.#running.job.attempt, ...fields }
+    return [keptRecord(this.#nameOf(kind), value, { untilMs: this.#queuedAtMs + track.forMs })]
+  }
+
+  #nameOf(kind: KeptKind): string {
+    return keptName(kind, this.#terms.token)
+  }
+
+  /** The work is done whatever the handler has returned. So a result that cannot be stored is left out, and reported. */
+  #fieldsOf(result: unknown): object {
+    let problem: string
+    try {
+      const isBytes = types.isUint8Array(result)
+      const text = isBytes ? undefined : JSON.stringify(result)
+      const sizeBytes = isBytes ? result.length : Buffer.byteLength(text ?? '')
+      if (sizeBytes <= maxResultBytes) {
+        return isBytes ? { bytes: Buffer.from(result).toString('base64') } : { result: text && JSON.parse(text) }
+      }
+      problem = `it has ${sizeBytes} bytes, and the limit is ${maxResultBytes}. Store it elsewhere, and return its address`
+    } catch (error) {
+      problem = `it cannot be written as JSON: ${messageOf(error).slice(0, maxErrorLength)}`
+    }
+    const { job } = this.#running
+    this.#shared.report(
+      new QueueError('RESULT_OMITTED', `Job ${jobName(job)} is done without its result: ${problem}`),
+      job,
+    )
+    return { error: `The result was left out: ${problem}` }
+  }
+}
