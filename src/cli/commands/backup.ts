@@ -121,12 +121,17 @@ export async function restore(topics: readonly string[], options: RestoreOptions
   await show(options, restored, () => restorationText(restored))
 }
 
+/** A schedule topic and its queue end at different moments. */
+const heldIdsText =
+  'A unique job from the last moments may hold its id without being in its queue. queue.forget(id) frees it'
+
 function restorationText(restoration: Restoration): string {
   const { partitions, abortedTransactions, groups, missingUsers, pausedTopics, leftOut } = restoration
   const remarks = [
     ...listed('Users to create, since a backup has no passwords', missingUsers),
     ...leftOut,
     ...pausedLines(pausedTopics),
+    ...(pausedTopics.length === 0 ? [] : [heldIdsText]),
   ]
   if (partitions.length === 0) return linesOf(['Nothing was left to be restored', ...remarks])
   const rows = table(

@@ -1,7 +1,11 @@
 import {
   type Cluster,
+  describeMembership,
   discardJobs,
   type FailedJob,
+  groupLimitsOf,
+  groupSettingsOf,
+  type JobSearch,
   lagProblemsOf,
   listGroupLags,
   listGroups,
@@ -10,12 +14,15 @@ import {
   QueueSurvey,
   recordJson,
   retryJobs,
+  searchJobs,
+  setGroupPaused,
   wholeTopicScan,
 } from '../../client/engine/index.ts'
-import { counted, nameText } from '../../foundation/base/index.ts'
+
+import { counted, jobListLimits, nameText } from '../../foundation/base/index.ts'
 import { retryRiskOf } from '../../operations/writers/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
-import { exitCodes } from '../exit.ts'
+import { exitCodes, UsageError } from '../exit.ts'
 import { agreed, note, show, table, timeText } from '../terminal/output.ts'
 import { printable } from '../terminal/table.ts'
 
@@ -50,7 +57,7 @@ export function describe(groupId: string, options: ListJobsOptions): Promise<voi
       const queue = await survey.describe(groupId)
       const scheduledJobs = queue.scheduledJobs
       await show(options, { ...summaryOf(queue), scheduledJobs }, () => {
-        const head = `${countsTable([queue])}\nDead-letter topic: ${printable(queue.deadLetterTopic ?? 'none')}\n`
+        const head = `${countsTable([queue])}\nDead-letter topic: ${printable(queue.deadLetterTopic ?? 'none')}\n${controlLines(queue)}`
         if (scheduledJobs.length === 0) return head
         const jobs = table(
           [
@@ -73,6 +80,35 @@ export function describe(groupId: string, options: ListJobsOptions): Promise<voi
     },
     options.max,
   )
+}
+
+export function find(groupId: string, id: string, options: ClusterCommandOptions): Promise<void> {
+  const search = async (survey: QueueSurvey, cluster: Cluster) => {
+    const found = await searchJobs(cluster, survey, groupId, id)
+    const jobs = found.jobs.map((job) => ({ ...job, result: JSON.parse(job.result ?? 'null') as unknown }))
+    await show(options, { groupId, id, ...found, jobs }, () => foundText(found))
+    for (const problem of found.problems) note(`rookery: ${problem}`)
+    if (jobs.length > 0) return
+    const hint = 'A job that is done or cancelled is found only if its queue was opened with track'
+    note(`rookery: Group ${nameText(groupId)} has no job ${nameText(id)}. ${hint}`)
+    process.exitCode = exitCodes.fault
+  }
+  return withSurvey(options, search, jobListLimits.jobs)
+}
+
+export function setPaused(groupId: string, isPaused: boolean, options: ClusterCommandOptions): Promise<void> {
+  return withCluster(options, async (cluster) => {
+    // A pause of a mistyped name would leave the real group running. A program may have paused one before its first worker.
+    const { type, state } = await describeMembership(cluster, groupId)
+    const isKnown = state !== 'Dead' || groupLimitsOf(await groupSettingsOf(cluster, groupId)).isPaused
+    if (!isKnown) throw new UsageError(`There is no group ${groupId}`)
+    if (state !== 'Dead' && type !== 'share') {
+      throw new UsageError(`Group ${groupId} is a consumer group, but only a share group can be paused`)
+    }
+    await setGroupPaused(cluster, groupId, isPaused)
+    const text = isPaused ? `Paused ${nameText(groupId)}. Its running jobs go on` : `Resumed ${nameText(groupId)}`
+    await show(options, { groupId, isPaused }, () => `${text}\n`)
+  })
 }
 
 export function failed(groupId: string, options: ListJobsOptions): Promise<void> {
@@ -140,17 +176,20 @@ function withSurvey(
   )
 }
 
-function summaryOf({ groupId, workers, deadLetterTopic, topics, problems }: QueueDescription) {
+function summaryOf({ groupId, workers, deadLetterTopic, isPaused, limits, topics, problems }: QueueDescription) {
   return {
     groupId,
     workers,
     deadLetterTopic,
-    topics: topics.map(({ topic, waiting, running, scheduled, failed }) => ({
+    isPaused,
+    limits,
+    topics: topics.map(({ topic, waiting, running, scheduled, failed, dropped }) => ({
       topic,
       waiting,
       running,
       scheduled,
       failed,
+      dropped,
     })),
     problems,
   }
@@ -170,9 +209,43 @@ function countsTable(queues: readonly QueueDescription[]): string {
       { title: 'TOPIC', value: (row) => row.counts?.topic ?? null },
       { title: 'WORKERS', value: ({ queue }) => queue.workers },
       ...counts,
+      ...(queues.some(({ isPaused }) => isPaused)
+        ? [{ title: 'PAUSED', value: ({ queue }: (typeof rows)[number]) => (queue.isPaused ? 'yes' : 'no') }]
+        : []),
     ],
     rows,
   )
+}
+
+/** Only the lines that apply, so a queue without limits and unique jobs has none. */
+function controlLines({ limits: { rate, running }, topics }: QueueDescription): string {
+  const limits = [
+    ...(rate === null ? [] : [`${Number(rate.toPrecision(4))} jobs a second`]),
+    ...(running === null ? [] : [`${running} running`]),
+  ]
+  const dropped = topics.reduce((sum, each) => sum + each.dropped, 0)
+  return [
+    ...(limits.length === 0 ? [] : [`Limits for each partition: ${limits.join(', ')}\n`]),
+    ...(dropped === 0 ? [] : [`Duplicates dropped since the last change of leader: ${dropped}\n`]),
+  ].join('')
+}
+
+function foundText({ jobs, holds }: JobSearch): string {
+  const rows = table(
+    [
+      { title: 'JOB', value: ({ name, topic }) => name ?? topic },
+      { title: 'STATE', value: ({ state }) => state },
+      { title: 'ATTEMPT', value: ({ attempt }) => attempt },
+      { title: 'DUE', value: ({ dueTimestamp }) => (dueTimestamp === null ? null : timeText(dueTimestamp)) },
+      { title: 'RESULT', value: ({ result }) => result && shortened(result) },
+      { title: 'ERROR', value: ({ error }) => error && shortened(error) },
+    ],
+    jobs,
+  )
+  const held = holds.map(
+    (hold) => `The id is held in ${hold.topic} until ${timeText(hold.untilTimestamp)} at the latest\n`,
+  )
+  return [...(jobs.length === 0 ? [] : [rows]), ...held].join('')
 }
 
 function failedTable(jobs: readonly FailedJob[]): string {

@@ -5,7 +5,9 @@ import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { connected, wholeNumber } from '../options.ts'
 
 export function addQueues(program: Command): void {
-  const queues = program.command('queues').description('show the jobs of share groups, and retry failed ones')
+  const queues = program
+    .command('queues')
+    .description('show and find the jobs of share groups, retry failed ones, and pause a group')
   connected(
     queues.command('list', { isDefault: true }).description('count the waiting, running, scheduled and failed jobs'),
   ).action(async (options: ClusterCommandOptions) => (await import('../commands/queues.ts')).list(options))
@@ -18,6 +20,25 @@ export function addQueues(program: Command): void {
   ).action(async (id: string, options: ListJobsOptions) =>
     (await import('../commands/queues.ts')).describe(id, options),
   )
+  connected(
+    queues
+      .command('find')
+      .description('show the state of the jobs with an id, and the result of a tracked one')
+      .argument('<group>')
+      .argument('<id>'),
+  ).action(async (group: string, id: string, options: ClusterCommandOptions) =>
+    (await import('../commands/queues.ts')).find(group, id, options),
+  )
+  const pauses = [
+    ['pause', "hand no further job to a group's workers"],
+    ['resume', 'end the pause of a group'],
+  ] as const
+  for (const [name, text] of pauses) {
+    connected(queues.command(name).description(text).argument('<group>')).action(
+      async (id: string, options: ClusterCommandOptions) =>
+        (await import('../commands/queues.ts')).setPaused(id, name === 'pause', options),
+    )
+  }
   connected(
     queues
       .command('failed')

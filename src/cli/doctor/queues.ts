@@ -10,6 +10,7 @@ import { counted, nameText, partitionName, RookeryError, suggested } from '../..
 import { shareStateTopic } from '../../foundation/config/index.ts'
 import { apis, ErrorCode, errorName } from '../../foundation/protocol/index.ts'
 import { type DoctorFinding, fail, warn } from './finding.ts'
+import { checkGroupLimits } from './group-limits.ts'
 
 /** Finds the partitions of queues that deliver nothing, and the topics in which jobs wait for a group without workers. */
 export async function checkQueues(cluster: Cluster): Promise<readonly DoctorFinding[]> {
@@ -26,7 +27,7 @@ async function findTrouble(cluster: Cluster): Promise<readonly DoctorFinding[]> 
   const findings: DoctorFinding[] = []
   for (const { groupId, type, state } of await listGroups(cluster)) {
     if (type !== 'share') continue
-    findings.push(...(await findStuck(cluster, groupId)))
+    findings.push(...(await findStuck(cluster, groupId)), ...(await checkGroupLimits(cluster, groupId)))
     if (state !== 'Empty') continue
     for (const { topic, waiting } of (await survey.describe(groupId)).topics) {
       if (!waiting) continue

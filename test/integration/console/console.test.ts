@@ -246,6 +246,7 @@ test('a password guards all but health, is never shown, and does not lift read-o
     'deleteGroup',
     'retryJobs',
     'discardJobs',
+    'pauseQueue',
     'changeJob',
   ] as const) {
     await expect(callConsole(address, name, {}, { authorization: 'Bearer open:sesame' })).rejects.toThrow(

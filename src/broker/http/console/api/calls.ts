@@ -6,7 +6,7 @@ import { deleteGroup, group, groups, previewReset, resetOffsets } from './groups
 import { home } from './home.ts'
 import { download, message } from './message.ts'
 import { messages, produce } from './messages.ts'
-import { changeJob, discardJobs, queue, queues, retryJobs } from './queues.ts'
+import { changeJob, discardJobs, findJob, pauseQueue, queue, queues, retryJobs } from './queues.ts'
 import { reassignments } from './reassignments.ts'
 import { deleteSchema, previewSchema, registerSchema, setCompatibility } from './schema-changes.ts'
 import { subject, subjects } from './schemas.ts'
@@ -39,6 +39,7 @@ export const questions = {
   previewReset,
   queues,
   queue,
+  findJob,
   subjects,
   subject,
   schemaExample,
@@ -60,6 +61,7 @@ export const changes = {
   retryJobs,
   discardJobs,
   changeJob,
+  pauseQueue,
   // It changes nothing, but a read-only console has no reason to check passwords.
   previewSchema,
   registerSchema,

@@ -9,6 +9,8 @@ import {
   QueueSurvey,
   type RetryResult,
   retryJobs as retryFailedJobs,
+  searchJobs,
+  setGroupPaused,
   surveyGroups,
 } from '../../../../client/engine/index.ts'
 import { RookeryError, UsageError } from '../../../../foundation/base/index.ts'
@@ -33,6 +35,7 @@ const offsetsPerItem = 10
 interface QueueRow {
   readonly groupId: string | null
   readonly workers: number
+  readonly isPaused: boolean
   readonly counts: QueueDescription['topics'][number] | null
   /** Done jobs per second since the previous survey. */
   readonly rate: number | null
@@ -47,13 +50,13 @@ export function queues(input: Input, context: CallContext) {
     if (hasAllGroups) cost.items += groups.length
     const rows: QueueRow[] = []
     for (const { groupId } of shares.slice(0, maxQueues)) {
-      const { workers, topics, problems: own } = await survey.describe(groupId)
-      if (topics.length === 0) rows.push({ groupId, workers, counts: null, rate: null })
+      const { workers, isPaused, topics, problems: own } = await survey.describe(groupId)
+      if (topics.length === 0) rows.push({ groupId, workers, isPaused, counts: null, rate: null })
       for (const counts of topics) {
         const rate =
           counts.progress &&
           context.history.rateOf(`done/${counts.topic}/${groupId}`, counts.progress.done, input.flag('isRepeat'))
-        rows.push({ groupId, workers, counts, rate })
+        rows.push({ groupId, workers, isPaused, counts, rate })
       }
       problems.push(...own)
     }
@@ -86,8 +89,10 @@ async function unreadRows(survey: QueueSurvey, topics: readonly string[], proble
         partial: [],
         isWaitingExact: true,
         progress: null,
+        dropped: 0,
       }
-      if (counts.waiting || counts.scheduled) rows.push({ groupId: null, workers: 0, counts, rate: null })
+      if (counts.waiting || counts.scheduled)
+        rows.push({ groupId: null, workers: 0, isPaused: false, counts, rate: null })
     }
   } catch (error) {
     if (!(error instanceof RookeryError)) throw error
@@ -127,6 +132,24 @@ export function queue(input: Input, context: CallContext) {
     const rates = { done: ratesOf('done'), failed: ratesOf('failed') }
     return { ...summary, ...open, failedJobs: failed.reverse(), rates }
   })
+}
+
+export function findJob(input: Input, context: CallContext) {
+  const [groupId, id] = [input.text('group'), input.text('id')]
+  return surveyed(`job ${JSON.stringify([groupId, id])}`, maxJobs, input, context, async (survey, cluster) => {
+    const found = await searchJobs(cluster, survey, groupId, id)
+    const jobs = found.jobs.slice(-maxJobs).map((job) => {
+      return { ...job, result: job.result && cut(job.result, 4000), error: job.error && cut(job.error) }
+    })
+    return { ...found, jobs }
+  })
+}
+
+export async function pauseQueue(input: Input, context: CallContext): Promise<object> {
+  const [groupId, isPaused] = [input.text('group'), input.flag('isPaused')]
+  await context.withClient((cluster) => setGroupPaused(cluster, groupId, isPaused))
+  context.audit(`queue was ${isPaused ? 'paused' : 'resumed'} from the console`, { resource: `group ${groupId}` })
+  return {}
 }
 
 /** Retries the jobs that the visitor saw, and not those that have failed since. With a `warning`, it has retried none. */

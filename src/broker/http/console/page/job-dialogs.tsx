@@ -99,6 +99,24 @@ export function ChangeJob({ group, job, change, onDone, onClose }: ChangeProps) 
   )
 }
 
+export function PauseQueue({ group, isPaused, onDone, onClose }: DialogProps & { readonly isPaused: boolean }) {
+  const verb = isPaused ? 'Resume' : 'Pause'
+  const confirm = async () => {
+    await call('pauseQueue', { group, isPaused: !isPaused })
+    onDone()
+    return `${verb}d the queue`
+  }
+  return (
+    <Confirm title={`${verb} ${visible(group)}?`} verb={`${verb} the queue`} onConfirm={confirm} onClose={onClose}>
+      <p>
+        {isPaused
+          ? 'Its workers get the waiting jobs again.'
+          : 'Its workers finish the running jobs, and get no others. Jobs can still be added, and retention still applies.'}
+      </p>
+    </Confirm>
+  )
+}
+
 export function Stack({ job, onClose }: { job: FailedJob; onClose(): void }) {
   return (
     <Dialog title={`Stack of ${visible(job.name)}`} onClose={onClose}>

@@ -15,7 +15,8 @@ import {
   stateTitles,
   stuckMs,
 } from './job-counts.ts'
-import { ChangeJob, Discard, Retry, Stack } from './job-dialogs.tsx'
+import { ChangeJob, Discard, PauseQueue, Retry, Stack } from './job-dialogs.tsx'
+import { FoundJobs, JobSearchForm } from './job-search.tsx'
 import { Action, Badge, Facts, Heading, Loaded, Problem, Prose, Tabs } from './parts.tsx'
 import { type Column, Table, Words } from './table.tsx'
 
@@ -26,17 +27,30 @@ type OpenJob = Queue['waitingJobs'][number]
 const pageSize = 10
 const idEndLength = 4
 
-export function QueueScreen({ params: { group = '', tab } }: { params: Params }) {
+export function QueueScreen({ params: { group = '', tab, id = '' } }: { params: Params }) {
   const polled = usePolled('queue', { group })
+  const isPaused = polled.data?.isPaused
   return (
     <>
-      <Heading kind="Queue" title={group} />
+      <Heading kind="Queue" title={group}>
+        {isPaused && <Badge tone="warn">Paused</Badge>}
+        {isPaused !== undefined && (
+          <Action label={isPaused ? 'Resume' : 'Pause'}>
+            {(close) => <PauseQueue group={group} isPaused={isPaused} onDone={polled.refresh} onClose={close} />}
+          </Action>
+        )}
+      </Heading>
       <Loaded from={polled}>
         {(queue) => (
           <>
             <Problem text={queue.problems.join('. ')} />
             <Summary {...queue} />
-            <JobTabs queue={queue} tab={tab} onChanged={polled.refresh} />
+            <JobSearchForm key={id} group={group} id={id} />
+            {id === '' ? (
+              <JobTabs queue={queue} tab={tab} onChanged={polled.refresh} />
+            ) : (
+              <FoundJobs key={`found ${id}`} group={group} id={id} />
+            )}
           </>
         )}
       </Loaded>
@@ -44,7 +58,8 @@ export function QueueScreen({ params: { group = '', tab } }: { params: Params })
   )
 }
 
-function Summary({ groupId, workers, topics, rates }: Queue) {
+function Summary({ groupId, workers, limits, topics, rates }: Queue) {
+  const dropped = topics.reduce((sum, each) => sum + each.dropped, 0)
   const runMs = longestRunMs(topics)
   const topicLink = ({ topic }: Counts) => <a href={link('messages', { topic })}>{topic}</a>
   return (
@@ -53,6 +68,9 @@ function Summary({ groupId, workers, topics, rates }: Queue) {
         facts={{
           ...(topics.length <= 1 && { Topic: <span class="word">{topics[0] ? topicLink(topics[0]) : 'None'}</span> }),
           Workers: <a href={link('group', { group: groupId })}>{numberText(workers)}</a>,
+          ...(limits.rate !== null && { 'Limit per second': rateText(limits.rate) }),
+          ...(limits.running !== null && { 'Limit of running jobs': numberText(limits.running) }),
+          ...(dropped > 0 && { 'Dropped duplicates': numberText(dropped) }),
           'Done per second': rateText(rates.done.at(-1)?.[1]),
           'Longest running job': (
             <span class={runMs >= stuckMs ? 'warn' : undefined}>{runMs > 0 ? durationText(runMs) : '–'}</span>

@@ -76,7 +76,7 @@ export function QueueName({ groupId, counts }: QueueRow) {
 }
 
 /** A badge for each reason why a queue needs attention. */
-export function marksOf({ groupId, workers, counts }: QueueRow) {
+export function marksOf({ groupId, workers, isPaused, counts }: QueueRow) {
   if (groupId === null)
     return [
       <Badge key="worker" tone="warn">
@@ -91,6 +91,7 @@ export function marksOf({ groupId, workers, counts }: QueueRow) {
     </a>
   )
   return [
+    ...(isPaused ? [mark('waiting', 'warn', 'Paused')] : []),
     ...(countOf([counts], 'failed') ? [mark('failed', 'bad', `${countText([counts], 'failed')} failed`)] : []),
     ...(runMs >= stuckMs ? [mark('running', 'warn', `Stuck for ${durationText(runMs)}?`)] : []),
     ...(workers === 0 && counts.waiting ? [mark('waiting', 'warn', 'No worker')] : []),
