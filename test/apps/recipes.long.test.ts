@@ -1,8 +1,9 @@
-/** The recipes of docs/services.md, with the real OpenTelemetry SDK, prom-client and NestJS. */
+/** The recipes of docs/services.md and docs/reference/job-recipes.md, with the real OpenTelemetry SDK, prom-client and NestJS. */
 import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../src/index.ts'
+import { openQueue } from '../../src/queue.ts'
 import { makeExampleProject } from '../support/manual/example-project.ts'
 import { readmeExample, root } from '../support/manual/readme.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
@@ -28,7 +29,7 @@ async function project() {
   const broker = stack.use(await startBroker({ topics: ['orders', 'invoices'] }))
   const [port] = await freePorts(1)
   await makeExampleProject(cwd)
-  for (const name of ['@nestjs', '@opentelemetry', 'prom-client'])
+  for (const name of ['@nestjs', '@opentelemetry', 'prom-client', 'rxjs'])
     await symlink(join(builtApps, 'recipes/node_modules', name), join(cwd, 'node_modules', name))
   await writeFile(join(cwd, 'sdk.mjs'), sdk)
   for (const name of ['health.mjs', 'tracing.mjs', 'service.mjs'])
@@ -49,6 +50,15 @@ async function project() {
 async function headersOfInvoice(broker: Broker): Promise<string> {
   const [invoice] = await broker.records('invoices')
   return invoice!.headers.map(({ key, value }) => `${key}=${value}`).join()
+}
+
+/** Writes `main.js`. */
+async function compileNest(cwd: string, source: string): Promise<void> {
+  await writeFile(join(cwd, 'main.ts'), source)
+  const flags = ['--noCheck', '--experimentalDecorators', '--target', 'es2023', '--module', 'nodenext']
+  const tsc = join(root, 'node_modules/typescript/bin/tsc')
+  const built = await runProgram(process.execPath, [tsc, ...flags, 'main.ts'], { cwd })
+  expect(built.exitCode, built.output).toBe(0)
 }
 
 describeWithPeer('all-apps', 'the recipes for a service', () => {
@@ -103,14 +113,7 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
   test('the NestJS application consumes, tells its readiness, and commits and leaves at SIGTERM', slow, async () => {
     await using stage = await project()
     const { cwd, broker, start, get } = stage
-    await writeFile(join(cwd, 'main.ts'), readmeExample('nest', broker.bootstrapServers))
-    const flags = ['--noCheck', '--experimentalDecorators', '--target', 'es2023', '--module', 'nodenext']
-    const built = await runProgram(
-      process.execPath,
-      [join(root, 'node_modules/typescript/bin/tsc'), ...flags, 'main.ts'],
-      { cwd },
-    )
-    expect(built.exitCode, built.output).toBe(0)
+    await compileNest(cwd, readmeExample('nest', broker.bootstrapServers))
     await broker.produce('orders', [{ value: { item: 'tea' } }])
     const service = start('main.js')
     await expect.poll(() => get('/ready'), polling).toBe('200 running')
@@ -122,4 +125,28 @@ describeWithPeer('all-apps', 'the recipes for a service', () => {
     await broker.waitForGroup('billing', 'Empty')
     await broker.waitForCatchUp('billing')
   })
+
+  test.for([false, true])(
+    'the NestJS transport stores results and errors (with an interceptor: %s)',
+    slow,
+    async (intercepts) => {
+      await using stage = await project()
+      const { bootstrapServers } = stage.broker
+      const source = readmeExample('nest-jobs', bootstrapServers)
+      const intercepted = source.replace(
+        'app.use',
+        'app.useGlobalInterceptors({ intercept: (_, next) => next.handle() }).use',
+      )
+      expect(intercepted).not.toBe(source)
+      await compileNest(stage.cwd, intercepts ? intercepted : source)
+      const service = stage.start('main.js')
+      await using queue = await openQueue({ bootstrapServers, topic: 'emails', track: { group: 'mailers', for: '1h' } })
+      const [sent, failed] = await queue.addMany([{ value: { to: 'anna' } }, { value: {}, attempts: 2 }])
+      expect(await queue.wait(sent!.id, { timeoutMs: polling.timeout })).toEqual({ sentTo: 'anna' })
+      await expect(queue.wait(failed!.id, { timeoutMs: polling.timeout })).rejects.toThrow('The mail has no recipient')
+      service.kill('SIGTERM')
+      await service.ended()
+      await stage.broker.waitForGroup('mailers', 'Empty')
+    },
+  )
 })

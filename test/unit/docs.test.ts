@@ -48,9 +48,12 @@ test.each(Object.entries(generatedFiles()))('%s is up to date; `npm run docs` wr
   expect(page(name)).toBe(text)
 })
 
-test.each(['CHANGELOG.md', 'examples/order-service/README.md'])('%s has no dead link', (name) => {
-  expectLiveLinks(name, page(name))
-})
+test.each(['CHANGELOG.md', 'examples/order-service/README.md', 'examples/mail-service/README.md'])(
+  '%s has no dead link',
+  (name) => {
+    expectLiveLinks(name, page(name))
+  },
+)
 
 test('the manual installs the files of the version in package.json', () => {
   const text = [...documents.map((each) => each.text), page('scripts/client-readme.md')].join('\n')

@@ -69,6 +69,56 @@ test('the delayed and cron jobs leave only the digest, also when they are added 
     expect(await runProgram(process.execPath, [path])).toMatchObject({ exitCode: 0, stdout: '1\n' })
 })
 
+test('the unique, tracked and limited jobs of the guide do what their comments say', async () => {
+  await using own = await startBroker({ topics: ['emails'] })
+  const path = join(folder.path, 'ids.mjs')
+  const opening = readmeExample('file=worker.mjs', own.bootstrapServers).split('await queue.add')[0]
+  const blocks = [
+    readmeExample('unique-jobs', ''),
+    readmeExample('tracked-jobs', own.bootstrapServers),
+    readmeExample('group-limits', ''),
+  ]
+  const ending = 'await Promise.all([worker.stop(), queue.close(), tracked.close()])'
+  await writeFile(path, [opening, ...blocks, ending].join('\n'))
+  expect(await runProgram(process.execPath, [path])).toMatchObject({
+    exitCode: 0,
+    stdout: "{ url: '/5.pdf' }\ndone\nended\n",
+  })
+  expect(await own.records('emails')).toHaveLength(1)
+})
+
+test('in the recipe for priorities, an urgent job passes a backlog', async () => {
+  await using own = await startBroker()
+  const path = join(folder.path, 'priorities.mjs')
+  await writeFile(path, readmeExample('file=priorities.mjs', own.bootstrapServers))
+  const program = startProgram(process.execPath, [path])
+  try {
+    await program.until(({ stdout }) => stdout.includes('Reset your password\n'), 'the urgent job runs')
+    expect(program.lines().indexOf('Reset your password')).toBeLessThanOrEqual(14)
+  } finally {
+    program.kill('SIGINT')
+    await program.ended()
+  }
+})
+
+test('the outbox adds each job once, although its relay dies before it has deleted a row', async () => {
+  await using own = await startBroker()
+  await writeFile(join(folder.path, 'outbox.mjs'), readmeExample('file=outbox.mjs', own.bootstrapServers))
+  const run = async (steps: string) => {
+    await writeFile(join(folder.path, 'shop.mjs'), `import { placeOrder, queue, relay } from './outbox.mjs'\n${steps}`)
+    return (await runProgram(process.execPath, ['shop.mjs'], { cwd: folder.path })).exitCode
+  }
+  const dying = 'const { addMany } = queue; queue.addMany = (jobs) => addMany(jobs).then(() => process.exit(9))'
+  expect(await run(`${dying}; placeOrder('tea', 'anna'); await relay()`)).toBe(9)
+  await own.waitForRecords('emails', 1, { timeoutMs: 60_000 })
+  expect(await run("placeOrder('cake', 'ben'); await relay(); await relay(); await queue.close()")).toBe(0)
+  const records = await own.waitForRecords('emails', 2, { timeoutMs: 60_000 })
+  expect(records.map(({ valueJson }) => valueJson)).toEqual([
+    { to: 'anna', item: 'tea' },
+    { to: 'ben', item: 'cake' },
+  ])
+})
+
 test('the options of startBroker are as they are shown', async () => {
   expect(await runFile('options.ts')).toMatch(/localhost:\d+ [\w-]{22} \/.*rookery-/)
 })

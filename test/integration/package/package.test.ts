@@ -184,15 +184,18 @@ describe('the installed package', () => {
     expect(output).toContain('1 passed')
   })
 
-  test('runs the tests of the example service', { tags: 'long' }, async ({ skip }) => {
+  test.for([
+    ['order-service', 6],
+    ['mail-service', 4],
+  ] as const)('runs the tests of the example %s', { tags: 'long' }, async ([name, count], { skip }) => {
     skip(missing !== undefined, missing)
     await linkTestTools()
-    const example = join(project, 'order-service')
+    const example = join(project, name)
     const filter = (path: string) => !path.endsWith('node_modules') // a local install would hide the packed package
-    await cp(join(root, 'examples/order-service'), example, { recursive: true, filter })
+    await cp(join(root, 'examples', name), example, { recursive: true, filter })
     const { exitCode, output } = await vitest('--root', example)
     expect(exitCode, output).toBe(0)
-    expect(output).toContain('6 passed')
+    expect(output).toContain(`${count} passed`)
   })
 
   test("runs README's test with the broker of a whole run", async ({ skip }) => {

@@ -1,0 +1,28 @@
+import { openQueue, work } from 'rookery/queue'
+
+/** `sendMail` returns a receipt. If it throws, the mail is retried. */
+export async function startJobs(bootstrapServers, sendMail) {
+  const [group, topics, week] = ['mailers', ['mails.urgent', 'mails'], { for: '7d' }]
+  const queues = await Promise.all(
+    topics.map((topic) => openQueue({ bootstrapServers, topic, track: { group, ...week } })),
+  )
+  const [urgent, bulk] = queues
+  const options = { from: 'earliest', concurrency: 2, backoff: { initialMs: 10_000 }, deadLetters: true }
+  // The worker takes the two topics in turn, so an urgent mail never waits behind a backlog of others.
+  const worker = await work({ bootstrapServers, topic: topics, group, ...options }, (job) =>
+    sendMail(job.json(), job.signal),
+  )
+  return {
+    addBulk: (mails) => bulk.addMany(mails.map(({ id, ...value }) => ({ value, id, unique: week }))),
+    // A second call with this id sends nothing, and gets the receipt of the first.
+    async sendUrgent(id, mail) {
+      await urgent.add(mail, { id, unique: week })
+      return await urgent.wait(id, { timeoutMs: 30_000 })
+    },
+    status: async (id) => (await urgent.get(id)) ?? (await bulk.get(id)),
+    async stop() {
+      await worker.stop()
+      await Promise.all(queues.map((queue) => queue.close()))
+    },
+  }
+}
