@@ -247,10 +247,9 @@ class S3Store implements ObjectStore {
   }
 }
 
-/** A proxy's page, or a body that breaks off, may come with status 200. The SDK takes it for a listing with fewer objects. */
+/** A proxy's page, or no body at all, may come with status 200. The SDK takes that for an empty listing. */
 function wholePage(page: sdk.ListObjectsV2CommandOutput): sdk.ListObjectsV2CommandOutput {
-  const { IsTruncated, KeyCount = 0, Contents = [], CommonPrefixes = [] } = page
-  if (IsTruncated !== undefined && Contents.length + CommonPrefixes.length >= KeyCount) return page
+  if (page.IsTruncated !== undefined) return page
   throw new Error('The response is not a whole listing')
 }
 

@@ -110,10 +110,10 @@ test.for<[string, Reply]>([
   ['no body', { status: 200 }],
   ["a proxy's page", { status: 200, body: '<html><body>Maintenance</body></html>' }],
   [
-    'fewer objects than it counts',
+    'XML that breaks off',
     {
       status: 200,
-      body: '<ListBucketResult><IsTruncated>false</IsTruncated><KeyCount>1</KeyCount></ListBucketResult>',
+      body: '<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>0</Key></Contents>',
     },
   ],
   ['status 408', { status: 408 }],
