@@ -6,6 +6,7 @@
  *   best-replica.ts    chooses a partition's history among its copies, and reads it from whichever has each batch
  *   plan.ts            compares each topic with the cluster's; changes nothing
  *   refill.ts          writes, as a restore does; coordinator-state.ts reads groups and transactions from the internal topics
+ *   skip-notes.ts      lets a later run name the offsets that an interrupted one has passed over
  *   cut-copies.ts      the rules for copies in `cut-records/`, which are only the end of a log
  *   discard.ts         chooses the logs that may be deleted; presence.ts compares one log with the cluster
  *

@@ -28,6 +28,7 @@ import {
 import { type BestReplica, type Loss, maxConcurrentPartitions } from './best-replica.ts'
 import { type DecidedCommits, partitionsReadBy } from './coordinator-state.ts'
 import { type RefillPlan, type TopicPlan, withoutKnown } from './plan.ts'
+import { SkipNotes } from './skip-notes.ts'
 
 export interface RefillOptions {
   readonly target: Cluster
@@ -36,6 +37,8 @@ export interface RefillOptions {
   /** Offsets that no copy has are passed over and named. Otherwise their topic stays closed. */
   readonly skipsDamaged?: boolean | undefined
   readonly onProgress?: (doneBytes: number) => void
+  /** Gets a sentence before offsets are passed over. The result has it too, but an interrupted call has no result. */
+  readonly onSkip?: (text: string) => void
 }
 
 interface RefilledTopic {
@@ -93,7 +96,14 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
     const { own, effective } = copies.get(name)!
     return { writer: own.get(mirrorKeys.source)!, ...policiesOf(effective) }
   })
-  const filler = new Filler(options, log, await endOffsets(target, topicPartitionsOf([...copies.values()])), onLeftOut)
+  const filledEnds = await endOffsets(target, topicPartitionsOf([...copies.values()]))
+  const notes = new SkipNotes(target, copies.values(), filledEnds)
+  leftOut.push(...notes.earlier)
+  const filler = new Filler(options, log, filledEnds, async (topicPartition, { firstOffset }, text) => {
+    options.onSkip?.(text)
+    onLeftOut(text)
+    await notes.add(topicPartition, firstOffset)
+  })
   const partitions = topics.flatMap((topic) => [...topic.replicas.values()].map((replica) => ({ topic, replica })))
   await forEachBounded(partitions, maxConcurrentPartitions, ({ topic, replica }) => filler.fill(topic.name, replica))
 
@@ -164,6 +174,8 @@ function wantedTopicOf(
   return { name, partitionCount: last + 1, settings }
 }
 
+type OnSkip = (topicPartition: TopicPartition, loss: Loss, text: string) => Promise<void>
+
 /** Writes partitions, and remembers what it met in each topic. */
 class Filler {
   /** The first loss of each topic that has one. */
@@ -172,19 +184,14 @@ class Filler {
   readonly #options: RefillOptions
   readonly #log: TargetLog
   readonly #ends: ReadonlyMap<string, Offset>
-  readonly #onLeftOut: (text: string) => void
+  readonly #onSkip: OnSkip
   #doneBytes = 0
 
-  constructor(
-    options: RefillOptions,
-    log: TargetLog,
-    ends: ReadonlyMap<string, Offset>,
-    onLeftOut: (text: string) => void,
-  ) {
+  constructor(options: RefillOptions, log: TargetLog, ends: ReadonlyMap<string, Offset>, onSkip: OnSkip) {
     this.#options = options
     this.#log = log
     this.#ends = ends
-    this.#onLeftOut = onLeftOut
+    this.#onSkip = onSkip
   }
 
   async fill(topic: string, replica: BestReplica): Promise<void> {
@@ -220,7 +227,7 @@ class Filler {
       await flush()
       const loss = lossText(topicPartition, replica, next)
       if (skipsDamaged !== true) return void this.failures.set(topic, this.failures.get(topic) ?? loss)
-      this.#onLeftOut(loss)
+      await this.#onSkip(topicPartition, next, loss)
       gaps.push(next)
       // Consumers may have read beyond a lost end, so its offsets are not used again.
       endOffset = next.endOffset

@@ -17,7 +17,10 @@ export async function findUploaded(
   const prefixes: string[] = []
   for (const clusterId of await store.listTop('tiered/')) {
     const root = `tiered/${clusterId}/`
-    const objects = await store.list(`${root}${topicId}/${replica.log.partition}/${replica.tieringGeneration}/`)
+    const list = () => store.list(`${root}${topicId}/${replica.log.partition}/${replica.tieringGeneration}/`)
+    let objects = await list()
+    // Offsets that a refill has passed over cannot be filled later, so one empty listing is not enough.
+    if (objects.length === 0 && replica.startOffset < replica.localStartOffset) objects = await list()
     const keys = new Set(objects.map(({ key }) => key))
     if (objects.length > 0) prefixes.push(`${root}${topicId}/`)
     for (const { key, sizeBytes } of objects) {

@@ -42,7 +42,7 @@ export interface Said {
 }
 
 export const isThere = 'success means that nothing is missing'
-export const staysHidden = 'only committed records are served'
+const staysHidden = 'only committed records are served'
 
 /** Other lines name topics too, as the one about paused schedules does. */
 const admitsLoss =

@@ -40,12 +40,14 @@ export async function refillTopics(trial: Trial): Promise<void> {
         store: hasStore ? { ...sound, list } : undefined,
         onWarning: say,
       })
-      const result = await refill(plan, { target, skipsDamaged: true })
+      const result = await refill(plan, {
+        target,
+        skipsDamaged: true,
+        onSkip: (text) => say(`${text}, so they are lost`),
+      })
       for (const { name, reason } of [...plan.topics, ...result.unfinished])
         if (reason) say(`Topic ${name} is unfinished. ${reason}`)
-      // These sentences give the offsets that no copy has.
-      for (const text of result.leftOut)
-        say(/ undamaged$|no store given/.test(text) ? `${text}, so they are lost` : text)
+      for (const text of result.leftOut) say(text)
       return result
     })
   await trial.judge(stage.source, everything, await trial.untilDone(run))
