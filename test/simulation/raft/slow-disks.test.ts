@@ -107,3 +107,20 @@ test('a slow node that wins an election hands over to the voter with the sound d
   await quorum.simulation.runFor(10_000)
   expect(fast!.node.state.role).toBe('leader')
 })
+
+test('a leader whose election met one long stall still hands over within seconds when its own disk hangs', async () => {
+  const [quorum, first, [stalled, next]] = await withSlowDisks({ voterCount: 3, syncMs: [[13_000, 13_000], sound] }, 1)
+  quorum.crash(first.id)
+  for (const { node } of [stalled!, next!]) node.forgetLeader(first.id)
+  next!.node.campaign()
+  await quorum.simulation.runUntil(() => next!.node.state.role === 'leader')
+  quorum.host(stalled!.id).disk.syncUs = [1000, 1000]
+  await quorum.restart(first.id)
+  await quorum.simulation.runFor(20_000)
+  quorum.host(next!.id).disk.syncUs = [100_000_000, 100_000_000]
+  void next!.node.propose(Buffer.from('entry'))
+  await quorum.simulation.runFor(7000)
+  expect(
+    [...quorum.running.values()].filter((each) => each !== next && each.node.state.role === 'leader'),
+  ).toHaveLength(1)
+})

@@ -97,7 +97,7 @@ const quickCampaignTicks = 3
 const quickVoteTicks = 4
 /** A candidate's timeout doubles at most this often. */
 const maxTimeoutDoublings = 2
-/** Limit on the wait of `awaitSlowVotes`, in election timeouts. */
+/** Limit on `awaitSlowVotes` and `recentVoteTicks`, in election timeouts. */
 const maxVoteTimeouts = 5
 /** For this many election timeouts, the duration of an election counts as an estimate of the next one's. */
 const recentTimeouts = 60
@@ -260,7 +260,9 @@ export class RaftCore {
   get recentVoteTicks(): number {
     const { beganTick, wonTick } = this.#campaign
     const isRecent = this.#ticks - wonTick < recentTimeouts * this.#config.electionTicks
-    return this.#role === 'leader' && isRecent ? wonTick - beganTick : 0
+    return this.#role === 'leader' && isRecent
+      ? Math.min(wonTick - beganTick, maxVoteTimeouts * this.#config.electionTicks)
+      : 0
   }
 
   /** Heartbeats for the other voters that carry no commit index. A leader may send them in any state. */
