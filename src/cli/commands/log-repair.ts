@@ -49,7 +49,9 @@ export async function repair(path: string, options: RepairOptions): Promise<void
     const skipped = plan.partitions.filter(({ action }) => action === 'skip')
     plan = { ...plan, partitions: [...(await keepingOwners([directory], execute)), ...skipped] }
   }
-  await show(options, { executed, ...plan }, () => planText(plan, executed, join(directory, cutRecordsFolder)))
+  await show(options, { executed, ...plan }, () =>
+    planText(plan, executed, join(directory, cutRecordsFolder), options.acceptLoss === true),
+  )
   if (hasWork && !executed) {
     note(
       'Nothing was changed; --execute repairs the directory. A node in a cluster needs that only for partitions ' +
@@ -66,7 +68,12 @@ const transactionTexts = {
   open: 'had not ended. Its coordinator ends it, without any records behind the cut',
 }
 
-function planText({ checkpoints, journal, partitions, held }: RepairPlan, executed: boolean, keptIn: string): string {
+function planText(
+  { checkpoints, journal, partitions, held }: RepairPlan,
+  executed: boolean,
+  keptIn: string,
+  acceptsLoss: boolean,
+): string {
   const is = executed ? 'was' : 'would be'
   const isHarmless = partitions.every(({ action }) => !['cut', 'torn', 'skip'].includes(action))
   const lines = checkpoints.map((name) => `${name} is damaged, and ${is} removed${isHarmless ? '. No records go' : ''}`)
@@ -81,7 +88,7 @@ function planText({ checkpoints, journal, partitions, held }: RepairPlan, execut
     lines.push(`${name} ${is} opened without its records of a damaged commit. The journal is in ${keptIn}`)
   }
   for (const each of partitions) {
-    lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn)}`)
+    lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn, acceptsLoss)}`)
     for (const { producerId, firstOffset, result } of each.action === 'cut' ? each.transactions : []) {
       lines.push(
         `  The transaction of producer ${producerId} from offset ${firstOffset} on ${transactionTexts[result]}`,
@@ -92,17 +99,23 @@ function planText({ checkpoints, journal, partitions, held }: RepairPlan, execut
   return lines.map((line) => `${printable(line)}\n`).join('')
 }
 
-function effectText(repair: PartitionRepair, is: string, keptIn: string): string {
+function effectText(repair: PartitionRepair, is: string, keptIn: string, acceptsLoss: boolean): string {
   if (repair.action === 'none')
     return 'If the partition has other replicas, start the node: it copies them. Otherwise name its topic with --topic-id TOPIC=ID; rookery kafka-topics --describe shows the id'
   if (repair.action === 'identify') return `No records go: the file ${is} written with topic id ${repair.topicId}`
   if (repair.action === 'leave')
     return 'No records go: tiered storage has this segment, and the running node repairs it from there'
+  if (repair.action === 'mark') {
+    const markers = repair.markers.map(({ result, producerId }) => `${result} for producer ${producerId}`)
+    return `Their markers ${is === 'was' ? 'were' : is} written again: ${markers.join(', ')}`
+  }
+  if (repair.action === 'replace' && acceptsLoss) return `Its records ${is === 'was' ? 'were' : is} given up`
   const afterLoss =
     'The running node copies the records from another replica. If no replica has them, give them up with --accept-loss'
   if (repair.action === 'accept') return `Nothing is cut. ${afterLoss}`
   if (repair.action === 'replace') return `It ${is} replaced with an empty file, so that the log opens. ${afterLoss}`
-  if (repair.action === 'remove') return `No records go: only ${repair.files.join(', ')} ${is} removed`
+  if (repair.action === 'remove')
+    return `No ${acceptsLoss ? 'further ' : ''}records go: only ${repair.files.join(', ')} ${is} removed`
   if (repair.action === 'correct') return `No records go: the epoch ${is} set to ${repair.leaderEpoch}`
   if (repair.action === 'trim') return `No records go: the damage lies below the log start, and that part ${is} dropped`
   if (repair.action === 'skip')

@@ -9,6 +9,7 @@ import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
 import { moveSegmentsAside } from './integrity/cut-records.ts'
 import { evidenceOfOrphan, evidenceWithoutSegments, type InspectedLog, readInspectedLog } from './integrity/evidence.ts'
+import { gapMarkerBatches, openInSnapshot, planGapMarkers } from './integrity/gap-markers.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { applyRecovery, type InspectedSegment, inspectSegments } from './integrity/recovery.ts'
 import { contentOf, rewrite } from './integrity/rewrite.ts'
@@ -262,7 +263,7 @@ async function finishInterrupted({ environment, directory }: LoadOptions): Promi
 
 /**
  * A lost segment may have had the abort markers of records in earlier segments, and only its `.txnindex` still hides those. So it
- * gets an empty file, like a segment that compaction has emptied. A cluster copies the segment instead. Returns the new listing.
+ * gets a file with only those markers: see `gap-markers.ts`. A cluster copies the segment instead. Returns the new listing.
  */
 async function keepLostAborts(options: LoadOptions, listed: PartitionFiles): Promise<PartitionFiles> {
   const { environment, directory, doubt } = options
@@ -275,7 +276,13 @@ async function keepLostAborts(options: LoadOptions, listed: PartitionFiles): Pro
     const name = segmentFileName(baseOffset, 'log')
     environment.logger.warn({ path: join(directory, name) }, 'segment is missing')
     await doubt('files-missing', baseOffset)
-    await replaceFile(files, directory, name, Buffer.alloc(0))
+    const endOffset = [...listed.segments, ...withAborts].reduce(
+      (end, base) => (base > baseOffset ? Math.min(end, base) : end),
+      Infinity,
+    )
+    const gap = { segment: baseOffset, startOffset: baseOffset, endOffset }
+    const markers = await planGapMarkers(log, gap, (await openInSnapshot(log, baseOffset)) ?? [])
+    await replaceFile(files, directory, name, await gapMarkerBatches(files, directory, markers))
   }
   return await PartitionFiles.list(files, directory)
 }

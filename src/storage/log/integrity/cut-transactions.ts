@@ -21,6 +21,7 @@ import { scanBatches } from '../segments/batch-scan.ts'
 import { segmentFileName } from '../segments/partition-files.ts'
 import type { ReadBuffers } from '../segments/read-buffers.ts'
 import type { InspectedLog } from './evidence.ts'
+import type { OpenTransaction } from './gap-markers.ts'
 import { nextBatchAfter } from './last-batch.ts'
 import type { PlannedSegment, SegmentBytes } from './planned-segments.ts'
 import type { CheckedSegment } from './segment-check.ts'
@@ -30,27 +31,34 @@ const markerBytes = batchHeaderBytes + 17
 
 /** Follows the transactions of a log, batch by batch. */
 export class TransactionScan {
-  /** First offsets by producer. */
-  readonly #open = new Map<ProducerId, Offset>()
+  readonly #open = new Map<ProducerId, OpenTransaction>()
   /** The last batch counts only once it is known to stay: see `SegmentCheck.visit`. */
-  #last: Pick<BatchView, 'producerId' | 'baseOffset' | 'isControl'> | undefined
+  #last: { readonly batch: OpenTransaction; readonly isMarker: boolean } | undefined
 
   visit(view: BatchView): void {
     this.#settle()
-    if (view.isTransactional && view.recordCount > 0)
-      this.#last = { producerId: view.producerId, baseOffset: view.baseOffset, isControl: view.isControl }
+    if (!view.isTransactional || view.recordCount === 0) return
+    const { producerEpoch, baseOffset: firstOffset, maxTimestamp: timestamp } = view
+    const batch = { producerId: view.producerId as ProducerId, firstOffset, producerEpoch, timestamp }
+    this.#last = { batch, isMarker: view.isControl }
   }
 
-  openBelow(endOffset: Offset): ReadonlyMap<ProducerId, Offset> {
-    if (this.#last !== undefined && this.#last.baseOffset < endOffset) this.#settle()
-    return this.#open
+  /** Notes a marker that the repair will write into a gap. */
+  end(producerId: ProducerId): void {
+    this.#open.delete(producerId)
+  }
+
+  openBelow(endOffset: Offset): OpenTransaction[] {
+    if (this.#last !== undefined && this.#last.batch.firstOffset < endOffset) this.#settle()
+    return [...this.#open.values()]
   }
 
   #settle(): void {
     if (this.#last === undefined) return
-    const producerId = this.#last.producerId as ProducerId
-    if (this.#last.isControl) this.#open.delete(producerId)
-    else if (!this.#open.has(producerId)) this.#open.set(producerId, this.#last.baseOffset)
+    const { batch, isMarker } = this.#last
+    const { firstOffset } = this.#open.get(batch.producerId) ?? batch
+    if (isMarker) this.#open.delete(batch.producerId)
+    else this.#open.set(batch.producerId, { ...batch, firstOffset })
     this.#last = undefined
   }
 }
@@ -65,7 +73,8 @@ interface Cut {
   readonly isTorn: boolean
 }
 
-export async function resultsOf(open: ReadonlyMap<ProducerId, Offset>, cut: Cut): Promise<CutTransaction[]> {
+export async function resultsOf(transactions: readonly OpenTransaction[], cut: Cut): Promise<CutTransaction[]> {
+  const open = new Map(transactions.map(({ producerId, firstOffset }) => [producerId, firstOffset]))
   if (open.size === 0) return []
   const indexed = await resultsByIndexes(open, cut)
   const marked = indexed.size < open.size ? await resultsByMarkers(open, cut) : indexed

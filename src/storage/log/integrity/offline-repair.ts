@@ -22,6 +22,7 @@ import { segmentFileName } from '../segments/partition-files.ts'
 import { ReadBuffers } from '../segments/read-buffers.ts'
 import { cleanedSuffix, finishReplacements } from '../segments/segment-replacement.ts'
 import { copyEnd, cutPartition } from './cut-records.ts'
+import { type GapMarker, gapMarkerBatches } from './gap-markers.ts'
 import { ifDamaged, type PartitionRepair, planPartition, type RepairChoices } from './partition-plan.ts'
 import { correctEpoch } from './wrong-epochs.ts'
 
@@ -97,9 +98,10 @@ export async function executeRepair(
     const done: PartitionRepair[] = []
     for (const repair of (await planRepair(files, directory, names, choices)).partitions) {
       const path = join(directory, repair.partition)
-      if (repair.action === 'cut' || repair.action === 'trim')
+      if (repair.action === 'cut' || repair.action === 'trim' || repair.action === 'mark')
         await finishReplacements(environment, path, (await files.list(path)) ?? [], true)
       if (repair.action === 'trim') await trimSegment(environment, path, repair.segment, repair.position)
+      if (repair.action === 'mark') await appendGapMarkers(files, path, repair.markers)
       if (repair.action === 'remove') {
         for (const name of repair.files) await removeOwnFile(environment, join(path, name))
         await files.syncDirectory(path)
@@ -108,7 +110,9 @@ export async function executeRepair(
         // A start doesn't read the segment, so the scrubber must come to it soon.
         marks.noteScrubbed(repair.partition, 0)
         await marks.save()
-        await replaceFile(files, path, repair.file, Buffer.alloc(0))
+        // It may have got the markers of its gap.
+        if ((await files.stat(join(path, repair.file))) === undefined)
+          await replaceFile(files, path, repair.file, Buffer.alloc(0))
       }
       if (repair.action === 'identify') {
         await replaceFile(files, path, partitionMetadataFile, partitionMetadataText(repair.topicId))
@@ -145,6 +149,18 @@ async function lower(files: Files, directory: string, file: string, name: string
   const line = lines.get(name)
   if (line !== undefined && line.offset > offset)
     await writeOffsets(files, directory, file, lines.set(name, { ...line, offset }))
+}
+
+async function appendGapMarkers(files: Files, directory: string, markers: readonly GapMarker[]): Promise<void> {
+  for (const [segment, ofSegment] of Map.groupBy(markers, (marker) => marker.segment)) {
+    const batches = await gapMarkerBatches(files, directory, ofSegment)
+    const file = await files.open(join(directory, segmentFileName(segment, 'log')), 'create')
+    await file
+      .write([batches], file.sizeSync())
+      .then(() => file.sync())
+      .finally(() => file.close())
+  }
+  await files.syncDirectory(directory)
 }
 
 /** Writes a segment anew without its first bytes. Its name stays, as after a compaction, so one rename switches over. */

@@ -22,6 +22,7 @@ import {
   readInspectedLog,
   syncedBelow,
 } from './evidence.ts'
+import { type GapMarker, planGapMarkers } from './gap-markers.ts'
 import { nextBatchAfter } from './last-batch.ts'
 import { type PlannedSegment, planFolder, type SegmentBytes, withoutStart } from './planned-segments.ts'
 import { type CheckedSegment, checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
@@ -51,6 +52,8 @@ export type PartitionRepair = { readonly partition: string; readonly cause: stri
       /** The transactions that have records before the cut, and no marker there. */
       readonly transactions: readonly CutTransaction[]
     }
+  /** The markers that were lost in a gap are written into it. */
+  | { readonly action: 'mark'; readonly markers: readonly GapMarker[] }
   /** The next start cuts a write that a crash left incomplete. The repair changes nothing. */
   | { readonly action: 'torn'; readonly end: SoundEnd; readonly cutBytes: number }
   /** The first `position` bytes of a segment are dropped. They are damaged, and lie below the log start. */
@@ -117,7 +120,10 @@ export async function planPartition(planned: PlannedDirectory, partition: string
   })
   const epochs = new EpochCache()
   epochs.load(stored)
-  repairs.push(...(await planSegments({ partition, log, buffers, marks, acceptsLoss }, segments, epochs)))
+  const ofSegments = await planSegments({ partition, log, buffers, marks, acceptsLoss }, segments, epochs)
+  // The indexes that show a gap go last, so that a repair that is interrupted finds the gap again.
+  repairs.unshift(...ofSegments.filter(({ action }) => action === 'mark'))
+  repairs.push(...ofSegments.filter(({ action }) => action !== 'mark'))
   if (segments.length > 0 || judge(evidenceWithoutSegments(offsets), false) === 'sound') return repairs
   const cut = { end: null, syncedOffset: recoveryPoint, cutBytes: 0, transactions: [] }
   return [...repairs, { partition, action: 'cut', cause: 'it has no segment', ...cut }]
@@ -176,8 +182,20 @@ async function planSegments(
     // Every start judges a marked segment as a cluster does, and would refuse the log as long as the loss shows.
     const isMarked = baseOffset === marks.damagedSegment && !acceptsLoss
     const verdict = judge(await evidenceAtEnd(log, found, nextOffset), isMarked)
-    if (verdict === 'sound' || verdict === 'suspect') continue
     const { segment, position, endOffset, leaderEpoch, fault } = found
+    // A lost segment has left its indexes. The gap before it may be that of a compaction.
+    const gapOffset =
+      verdict === 'lost' ? endOffset : listed.orphans.find((base) => base > segment && base < nextOffset)
+    if (acceptsLoss && verdict !== 'damaged' && verdict !== 'torn' && gapOffset !== undefined) {
+      const gap = { segment, startOffset: gapOffset, endOffset: nextOffset }
+      const markers = Number.isFinite(nextOffset)
+        ? await planGapMarkers(log, gap, transactions.openBelow(endOffset))
+        : []
+      for (const { producerId } of markers) transactions.end(producerId)
+      const cause = `transactions ended in the lost offsets from ${gapOffset} on`
+      if (markers.length > 0) repairs.push({ partition, action: 'mark', cause, markers })
+    }
+    if (verdict === 'sound' || verdict === 'suspect') continue
     if (verdict === 'lost') {
       const cause = `${name} has lost its records from offset ${endOffset} on`
       const proof = listed.indexesOf(baseOffset).filter((index) => !index.endsWith('.txnindex'))

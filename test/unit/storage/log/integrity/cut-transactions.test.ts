@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
-import { buildControlBatch } from '../../../../../src/foundation/protocol/index.ts'
+import { BatchView, buildControlBatch, readMarker } from '../../../../../src/foundation/protocol/index.ts'
 import type { PartitionLog } from '../../../../../src/storage/log/index.ts'
 import { DiskStage, oldId } from '../directory/stage.ts'
-import { appended, batchOf, directory, idempotent, type Keys } from '../support.ts'
+import { appended, batchOf, directory, idempotent, type Keys, readAll } from '../support.ts'
 import { readCommitted } from '../transaction-support.ts'
 import { fileOf, kill, lose, plan, repair } from './repair-stage.ts'
 
@@ -77,5 +77,37 @@ test.each(['start', 'repair', 'repair that accepts the loss'])(
     lose(stage, /01\.log$/)
     if (step !== 'start') await repair(stage, step !== 'repair')
     expect(await valuesAfterNextCommit(stage, 2)).toEqual(['committed-0', 'next-0'])
+  },
+)
+
+test.each([
+  ['a start', 'abort', 'file'],
+  ['a repair', 'abort', 'file'],
+  ['a repair', 'commit', 'file'],
+  ['a repair', 'abort', 'end'],
+  ['a repair', 'commit', 'end'],
+] as const)(
+  '%s puts the %s marker that was lost with the %s of a segment back, for copies of the log',
+  async (step, type, lost) => {
+    const large = () => batchOf(1, 'v'.repeat(200))
+    const batches = [large(), data('first'), plain(), marker(type), large(), data('second', 1), marker('commit')]
+    const stage = await stoppedAfter(batches, 'stop', {
+      'internal.segment.bytes': large().length + data('first').length,
+    })
+    if (lost === 'file') stage.disk.loseFile(fileOf(2))
+    else stage.disk.cutFile(fileOf(2), plain().length)
+    if (step === 'a repair') {
+      expect((await repair(stage, true))[0]).toMatchObject({
+        action: 'mark',
+        markers: [{ producerId: 7, result: type }],
+      })
+      expect(await repair(stage, true)).toEqual([])
+    }
+    await stage.start()
+    const log = await stage.open(oldId)
+    const markers = (await stage.run(readAll(log))).flatMap((batch) => readMarker(new BatchView(batch))?.result ?? [])
+    expect(markers).toEqual([type, 'commit'])
+    const values = (await stage.run(readCommitted(log))).map(({ value }) => value)
+    expect([values.includes('first-0'), values.includes('second-0')]).toEqual([type === 'commit', true])
   },
 )
