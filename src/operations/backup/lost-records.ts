@@ -8,13 +8,15 @@
  * `--accept-loss`.
  *
  * Each new generation is compared with the cluster, whatever began it. An emptied partition may also begin one for being much
- * smaller than its slices, and the process that saw the cause may have died.
+ * smaller than its slices, and the process that saw the cause may have died. A compacted partition can also lose its first
+ * or middle segments, which `lost-keys.ts` finds.
  */
 import type { Cluster } from '../../client/engine/index.ts'
 import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
-import { type FollowedTopic, findResumePoints } from '../copy/index.ts'
+import { type FollowedTopic, findResumePoints, policiesOf } from '../copy/index.ts'
 import { type Archive, isoTime } from './archive.ts'
 import type { Inventory, Loss, SnapshotTopic } from './format/index.ts'
+import { lacksKeys } from './lost-keys.ts'
 import { SliceSink } from './slice-sink.ts'
 
 interface Comparison {
@@ -32,7 +34,7 @@ export async function withLosses(
   before: SnapshotTopic,
   comparison: Comparison,
 ): Promise<SnapshotTopic> {
-  const known = before.losses ?? []
+  const known = before.losses?.filter(({ isOfKeys }) => isOfKeys !== true) ?? []
   const replaced = before.partitions.flatMap((range, partition) => {
     const isReplaced = range.generation < (topic.partitions[partition]?.generation ?? 0)
     return isReplaced && range.startOffset < range.endOffset ? { ...range, partition, untilMs: topic.timeMs - 1 } : []
@@ -43,12 +45,37 @@ export async function withLosses(
       known.some(isOf(loss)) || comparison.hasDiverged({ topic: topic.name, partition: loss.partition })
     if ((await isLost(loss, comparison)) ?? isSuspected) losses.push(loss)
   }
-  if (losses.length === 0) return topic
+  const ofKeys = before.losses?.filter(({ isOfKeys }) => isOfKeys === true) ?? []
+  for (const loss of await keyLossesOf(topic, before, [...losses, ...ofKeys], comparison)) ofKeys.push(loss)
+  if (losses.length + ofKeys.length === 0) return topic
   const partitions = topic.partitions.map((range, partition) => {
     const isJustLost = replaced.some((each) => each.partition === partition && losses.includes(each))
     return isJustLost && range.endOffset === 0 ? before.partitions[partition]! : range
   })
-  return { ...topic, partitions, losses }
+  return { ...topic, partitions, losses: [...losses, ...ofKeys].sort((left, right) => left.untilMs - right.untilMs) }
+}
+
+/** The partitions of a topic without retention that are about to drop slices, and some keys with them. */
+async function keyLossesOf(
+  topic: SnapshotTopic,
+  before: SnapshotTopic,
+  known: readonly Loss[],
+  { source, archive, inventory, followed }: Comparison,
+): Promise<Loss[]> {
+  const hasRetention = [topic, before].some(
+    ({ settings }) => policiesOf(new Map(Object.entries(settings))).canDeleteRecords,
+  )
+  // After such a pause, a key may have gone with a tombstone that the backup never saw.
+  const wasAway = source.platform.clock.now() - followed.caughtUpMs > followed.tombstoneLifeMs
+  const losses: Loss[] = []
+  for (const [partition, range] of hasRetention || wasAway ? [] : before.partitions.entries()) {
+    const next = topic.partitions[partition] ?? range
+    const loss = { ...range, partition, untilMs: topic.timeMs - 1, isOfKeys: true }
+    if (known.some(isOf(loss)) || (next.generation === range.generation && next.startOffset <= range.startOffset))
+      continue
+    if (await lacksKeys(archive, inventory.of(topic.topicId, partition), range, next)) losses.push(loss)
+  }
+  return losses
 }
 
 function isOf({ partition, generation }: Pick<Loss, 'partition' | 'generation'>): (loss: Loss) => boolean {
@@ -88,7 +115,7 @@ export function lossRemarks({ name, partitions, losses = [] }: SnapshotTopic): s
     const { partition, generation } = loss
     const [subject, used] = [partitionName(name, partition), partitions[partition]!.generation]
     if (generation > used) return []
-    return generation === used
+    return generation === used && partitions[partition]!.startOffset <= loss.startOffset
       ? `${subject} has lost records in the cluster. A restore has it as it was before that`
       : lacksLossText(name, loss)
   })
@@ -100,8 +127,8 @@ export function lacksLossText(topic: string, { partition, untilMs }: Loss): stri
 
 /** One reason for each loss, for the job that takes the backup. */
 export function lossReasons({ name, losses = [] }: SnapshotTopic): { name: string; reason: string }[] {
-  return losses.map(({ partition, untilMs }) => ({
+  return losses.map(({ partition, untilMs, isOfKeys }) => ({
     name: partitionName(name, partition),
-    reason: `A restore with --until ${isoTime(untilMs)} has them. They stay in the backup until the partition has them again, or a run has --accept-loss`,
+    reason: `A restore with --until ${isoTime(untilMs)} has them. They stay in the backup until ${isOfKeys ? '' : 'the partition has them again, or '}a run has --accept-loss`,
   }))
 }

@@ -198,7 +198,7 @@ class TopicPlanner {
       if (next.startOffset > old.startOffset) this.#trimmed.add(before.name)
       return old
     }
-    const loss = after.losses?.find((each) => each.partition === partition && each.generation === old.generation)
+    const loss = after.losses?.findLast((each) => each.partition === partition && each.generation === old.generation)
     if (loss?.untilMs === this.#options.untilMs) return old
     const own = await this.#reachOf(before, partition)
     if (own.goesOn) return old

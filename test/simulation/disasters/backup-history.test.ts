@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest'
 import { deleteTopics } from '../../../src/client/engine/index.ts'
 import { Backup, type BackupResult, verifyBackup } from '../../../src/operations/backup/index.ts'
+import { SliceSink } from '../../../src/operations/backup/slice-sink.ts'
+import { replacing } from '../cluster/replacing.ts'
 import { faultyStore } from '../copies/faulty-store.ts'
 import { onStage, type Stage } from './stage.ts'
 import { Writer } from './writer.ts'
@@ -169,6 +171,56 @@ test.for([5, 30])('lost records outlast --keep after %i new ones, until a run ha
     expect([...stage.objects.keys()].filter((key) => key.includes('/0/0/'))).toEqual([])
   }),
 )
+
+test.for([
+  { segment: 'first', index: 0, isCopiedAnew: false },
+  { segment: 'middle', index: 1, isCopiedAnew: true },
+])(
+  'a compacted partition that has lost its $segment segment keeps those keys in the backup',
+  ({ index, isCopiedAnew }) =>
+    onStage(async (stage) => {
+      const writer = await Writer.open(stage, ['table'], { 'min.compaction.lag.ms': '600000' })
+      for (const key of [0, 2, 4]) {
+        await writer.write('table', { key })
+        await stage.pass(400)
+      }
+      await stage.backUp()
+      await stage.restartSource((disk) => {
+        const files = disk.filesUnder('/data/kafka/table-0')
+        for (const path of files.filter((each) => each.includes(`/${String(index).padStart(20, '0')}.`)))
+          disk.loseFile(path)
+      })
+      // As for a partition of over a megabyte that has shrunk to half the size of its slices.
+      using _ = replacing(SliceSink, 'open', (open, args, sink) => {
+        open(...args)
+        if (isCopiedAnew && args[3]?.generation === 0) sink.streamOf(args[0])!.storedBytes = 2 ** 21
+      })
+      for (let count = 0; count < 2; count++)
+        expect((await stage.backUp()).result!.lostPartitions).toMatchObject([{ name: 'table-0' }])
+      const newest = await restored(stage, 'table')
+      const [, time] = /^table-0 lacks records that the cluster has lost. A restore with --until (\S+)/.exec(
+        newest.text,
+      )!
+      expect([newest.count, (await restored(stage, 'table', Date.parse(time!))).count]).toEqual([2, 3])
+      expect((await stage.backUp({}, { acceptsLoss: true })).result!.lostPartitions).toEqual([])
+    }),
+)
+
+test('a compacted partition that is copied anew has lost no key to tombstones and aborted transactions', () =>
+  onStage(async (stage) => {
+    const writer = await Writer.open(stage, ['balances'])
+    await writer.fill('balances', {}, 4)
+    await (await writer.begin('balances', 'aborting', [10]))(false)
+    await stage.backUp()
+    await writer.write('balances', { key: 0, isTombstone: true })
+    for (let count = 0; count < 3; count++) await stage.pass(500).then(() => writer.write('balances', { key: 2 }))
+    using _ = replacing(SliceSink, 'open', (open, args, sink) => {
+      open(...args)
+      sink.streamOf(args[0])!.storedBytes = 2 ** 21
+    })
+    expect((await stage.backUp()).result!.lostPartitions).toEqual([])
+    expect([...stage.objects.keys()].some((key) => key.includes('/0/1/'))).toBe(true)
+  }))
 
 test('an empty listing does not hide that a partition has lost its records', () =>
   onStage(async (stage) => {

@@ -1,6 +1,7 @@
 /** Several runs of a backup, and then restores: of the newest snapshot, to a time, and of records that the source has lost. */
 import type { Offset } from '../../../src/foundation/base/index.ts'
 import type { BackupResult } from '../../../src/operations/backup/index.ts'
+import { PropertyViolation } from '../checkers/checker.ts'
 import type { Hardships } from './stage.ts'
 import { isExpired, type Trial, wasDelivered } from './trial.ts'
 import type { TimedWrite } from './writer.ts'
@@ -22,6 +23,8 @@ export async function backUpAndRestore(trial: Trial): Promise<void> {
     const note = (result: BackupResult) => {
       reports.push({ fromMs, toMs: stage.nowMs, result, logStarts: writer.logStarts() })
       fromMs = stage.nowMs
+      const wrong = result.lostPartitions.find(({ name }) => name !== 'plain-0' || trial.counts.lostPartitions === 0)
+      if (wrong !== undefined) throw new PropertyViolation('a backup reports only real losses', wrong.name)
     }
     const killMs = hardships.killMs ?? (follows ? 3000 + stage.random.int(5000) : undefined)
     const { result } = await stage.backUp({ ...hardships, killMs }, {}, follows ? note : undefined)

@@ -67,7 +67,7 @@ export interface SnapshotTopic {
   /** Compaction has taken no key from `partitions`. Releases up to 0.12 did not see to that, and lack this field. */
   readonly hasAllKeys?: boolean
   readonly partitions: readonly PartitionRange[]
-  /** Sorted by generation within a partition. Missing if there are none. */
+  /** The oldest first. Missing if there are none. */
   readonly losses?: readonly Loss[]
 }
 
@@ -76,6 +76,8 @@ export interface Loss extends PartitionRange {
   readonly partition: number
   /** A restore to this time takes this generation, even if all snapshots from before the loss have expired. */
   readonly untilMs: number
+  /** The partition still has the generation's last batch, so nothing shows when the lost keys are back. */
+  readonly isOfKeys?: boolean
 }
 
 /** The slices of `generation` cover these offsets without a hole. `endOffset` is exclusive. */
