@@ -1,6 +1,13 @@
 import { resolve } from 'node:path'
 import type { Cluster } from '../../client/engine/index.ts'
-import { counted, metadataTopic, partitionName, someOf, suggested } from '../../foundation/base/index.ts'
+import {
+  counted,
+  metadataTopic,
+  partitionName,
+  scheduleSuffix,
+  someOf,
+  suggested,
+} from '../../foundation/base/index.ts'
 import { isInternalTopic, schemasTopic } from '../../foundation/config/index.ts'
 import { createRealPlatform, type ObjectStore } from '../../foundation/platform/index.ts'
 import { MirrorError, selectorOf } from '../../operations/mirror/index.ts'
@@ -295,6 +302,12 @@ function refillText(plan: RefillPlan, result: Refill, refusals: readonly string[
         ]),
     ...toConfirm.map(({ name, partitionCount, replicationFactor, hasGaps }) => {
       const shape = `${counted(partitionCount, 'partition')}, ${counted(replicationFactor, 'replica')}`
+      const target = name.slice(0, -scheduleSuffix.length)
+      // The default retention would delete the jobs that are due later than that.
+      if (name.endsWith(scheduleSuffix) && target !== '') {
+        const command = suggested`rookery configs alter topic ${name} --set schedule.target=${target} --set cleanup.policy=compact`
+        return `  ${command}  # ${shape}; if it holds the delayed jobs of ${target}, none is delivered until then`
+      }
       const command = suggested`rookery topics alter ${name} --delete-config retention.ms --delete-config retention.bytes`
       return `  ${command}  # ${shape}${hasGaps ? '; it has gaps, and so probably needs --config cleanup.policy=compact' : ''}`
     }),

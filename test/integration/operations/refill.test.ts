@@ -303,6 +303,13 @@ test('logs that have all lost their topic id are used once the operator gives on
   expect(await contents(target)).toBe('0x,')
 })
 
+test("a refill advises a schedule topic's own settings, and no retention for it", async () => {
+  const former = await formerDirectory({ topics: ['jobs.scheduled'] }, (broker) => write(broker, 'a', 'jobs.scheduled'))
+  const advice = await succeeds(await started(), `strays refill --dir ${former} --execute`)
+  expect(advice).toContain('alter topic jobs.scheduled --set schedule.target=jobs --set cleanup.policy=compact')
+  expect(advice).not.toContain('--delete-config')
+})
+
 test('a broker lists, serves and discards its set-aside logs, and no other file', async () => {
   const former = await formerDirectory({ topics: ['orders', 'other'] }, async (broker) => {
     for (const topic of ['orders', 'other']) await write(broker, 'ab', topic)
@@ -473,7 +480,7 @@ test('a discard keeps cut records although a producer has sent the last of them 
   expect((await rookery(broker, 'strays discard --execute')).stdout).toMatch(/missing +kept/)
 
   const refilled = await succeeds(broker, 'strays refill orders --into rest --execute')
-  expect(refilled).toContain('rookery consume rest --from beginning --exit')
+  expect(refilled).toContain('rookery consume rest --from beginning --exit --isolation read_committed')
   expect(refilled).not.toMatch(/ACLs|--delete-config/)
   expect(await contents(broker, 'rest')).toBe('0lost,1b,')
   expect(await succeeds(broker, 'strays discard --execute')).toMatch(/present +deleted/)
