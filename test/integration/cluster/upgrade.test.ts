@@ -59,30 +59,26 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of 0.11 is upgraded and one node is taken back, under transactions, groups and jobs',
-  {
-    timeout: 600_000,
-  },
-  () => expectRestartsUnderLoad([...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
+  'a cluster of 0.12 is upgraded and one node is taken back, under transactions, groups and jobs',
+  { timeout: 600_000 },
+  () => expectRestartsUnderLoad('0.12', [...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
 )
 
-test(
-  'a cluster of 0.11 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
-  {
-    tags: 'long',
-    timeout: 600_000,
-  },
-  () => expectRestartsUnderLoad([...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
+test.for(['0.12', '0.11'] as const)(
+  'a cluster of %s is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  { tags: 'long', timeout: 600_000 },
+  (release) =>
+    expectRestartsUnderLoad(release, [...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
 )
 
-async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
+async function expectRestartsUnderLoad(release: Release, restarts: readonly Restart[]) {
   const config = {
     ...queueBrokerConfig,
     'default.replication.factor': 3,
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
   }
-  await using cluster = await startReleased('0.11', config)
+  await using cluster = await startReleased(release, config)
   const { workload } = await putUnderLoad(cluster)
   const topics = ['payments', 'jobs'].map((name) => ({
     name,
