@@ -34,7 +34,7 @@ export interface ManualPlatform {
   waitFor(work: Promise<void>): void
 }
 
-export type BeforeStep = (stepMs: number, isLast: boolean) => Promise<void> | undefined
+type BeforeStep = (stepMs: number, isLast: boolean) => Promise<void> | undefined
 
 /** Work that is stuck must not hang a test. */
 const maxWorkMs = 10_000

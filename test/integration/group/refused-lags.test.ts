@@ -1,6 +1,13 @@
 // A coordinator refuses single groups inside a response. No listing may take that for a group without offsets.
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster, listGroupLags, listGroups, readersOf } from '../../../src/client/engine/index.ts'
+import {
+  Cluster,
+  describeTopicSettings,
+  listGroupLags,
+  listGroups,
+  readersOf,
+  surveyOpenTransactions,
+} from '../../../src/client/engine/index.ts'
 import { connect } from '../../../src/client.ts'
 import { createClientPlatform } from '../../../src/foundation/platform/index.ts'
 import { startBroker } from '../../../src/index.ts'
@@ -50,4 +57,23 @@ test('a share group and a reader without commits are reported too if they are re
   expect(await listGroupLags(cluster)).toContainEqual(expect.objectContaining({ groupId: 'workers', problem }))
   for (const api of ['DescribeGroups', 'ConsumerGroupDescribe'] as const) broker.faults.failNext({ api, error })
   expect(await readersOf(cluster, 'other', await listGroups(cluster))).toMatchObject([{ groupId: 'readers', problem }])
+})
+
+test('a refusal of open transactions or of settings is not taken for their absence', async () => {
+  await using broker = await startBroker({ topics: ['orders'] })
+  const { bootstrapServers } = broker
+  await using kafka = await connect({ bootstrapServers })
+  const cluster = await Cluster.connect({ platform: createClientPlatform(), bootstrapServers, timeoutMs: 60_000 })
+  onTestFinished(() => cluster.close())
+  const error = 'UNKNOWN_SERVER_ERROR'
+  broker.faults.failNext({ api: 'DescribeConfigs', error })
+  await expect(describeTopicSettings(cluster, ['orders'], null)).rejects.toThrow(error)
+  await kafka.transaction(async (transaction) => {
+    await transaction.send('orders', { value: 1 })
+    broker.faults.failNext({ api: 'DescribeTransactions', error })
+    expect(await surveyOpenTransactions(cluster)).toEqual({
+      transactions: [],
+      problems: [expect.stringContaining(error)],
+    })
+  })
 })
