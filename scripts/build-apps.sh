@@ -54,7 +54,7 @@ for name in "$@"; do
       install_node
       build_confluent_module
       ;;
-    kafka-python | registry-python | confluent-kafka)
+    kafka-python | registry-python | confluent-kafka | python-senders)
       python3 -m pip install --quiet --disable-pip-version-check --upgrade --target "$target" -r requirements.txt
       cp main.py "$target"
       ;;

@@ -5,16 +5,18 @@
  */
 import { registerHooks } from 'node:module'
 import { costlyFixes } from '../integration/limits/fixes.ts'
+import { refusalFixes } from '../oracle/refusals/fixes.ts'
 import { fixes } from './procedures/fixes.ts'
 import { directoryFixes } from './swarm/directories/fixes.ts'
 import { staleFixes } from './swarm/stale/fixes.ts'
 
 // `rookery start` would take the variable for a setting, so a node's process gets the name as `without-fix.ts?fix=NAME`.
 const name = new URL(import.meta.url).searchParams.get('fix') ?? process.env.ROOKERY_WITHOUT_FIX ?? ''
-const edits = name in fixes ? [fixes[name]!] : (staleFixes[name] ?? costlyFixes[name] ?? directoryFixes[name])?.edits
+const others = { ...staleFixes, ...costlyFixes, ...directoryFixes, ...refusalFixes }
+const edits = name in fixes ? [fixes[name]!] : others[name]?.edits
 if (edits === undefined)
   throw new Error(
-    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes, ...costlyFixes, ...directoryFixes }).join(', ')}`,
+    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...others }).join(', ')}`,
   )
 
 registerHooks({

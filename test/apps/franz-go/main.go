@@ -17,6 +17,10 @@ func main() {
 		logInAndWrite(args[0], args[1], args[2], args[3], args[4])
 		return
 	}
+	if os.Args[1] == "send" {
+		sendOnCommand(os.Args[2])
+		return
+	}
 	first := producer()
 	begin(first, "committed")
 	must(first.EndTransaction(ctx, kgo.TryCommit))
