@@ -11,6 +11,8 @@ import type { DueJobs, WorkedQueue, WorkedQueues } from './worked-queues.ts'
 
 /** A test that lets a lock expire on purpose waits this long, so it must stay well below a test's usual timeout of 5 s. */
 const maxStallMs = 2000
+/** Once a handler of a queue hangs, others probably do too, and each of them would cost `maxStallMs`. */
+const maxFurtherStallMs = 250
 const maxWaitMsPerMoment = 10_000
 const maxWaitMsPerJump = 30_000
 /** The jobs that a jump waits for in addition to those that exist at its start. A job for each minute of a day fits. */
@@ -36,7 +38,7 @@ interface JobWaitParts {
   readonly queues: Pick<WorkedQueues, 'all'>
   readonly platform: WaitPlatform
   readonly warn: (message: string) => void
-  /** By queue id: jobs that a jump has given up. Later jumps wait for them again only after a worker has retried them. */
+  /** By queue id: jobs that a jump has given up. Later jumps wait for them again only when their state has changed. */
   readonly givenUp: Map<string, readonly DueJobs[]>
 }
 
@@ -48,18 +50,23 @@ export class JobWaits {
   }
 
   /** Call at the start of each jump. */
-  begin(): JumpWaits {
-    return new JumpWaits(this.#parts)
+  begin(distanceMs: number): JumpWaits {
+    return new JumpWaits(this.#parts, distanceMs)
   }
 }
 
 /** The waits of one jump. */
 class JumpWaits {
+  /** The groups whose workers the jump has left behind although no handler hangs. Their locks must outlast it. */
+  readonly busyGroupIds = new Set<string>()
   readonly #parts: JobWaitParts
+  readonly #distanceMs: number
+  /** The ids of the queues in which a handler has hung. */
+  readonly #stalled = new Set<string>()
   /** By queue id: the greatest `addedCount` that the jump waits for. */
   readonly #maxAddedCounts = new Map<string, number>()
-  /** The ids of the queues that this jump no longer waits for. */
-  readonly #abandoned = new Set<string>()
+  /** The queues that this jump no longer waits for, by id. It still waits for these running jobs, whose locks it would expire. */
+  readonly #abandoned = new Map<string, readonly DueJobs[]>()
   readonly #warnings = new Set<string>()
   #waitCount = 0
   #waitedMs = 0
@@ -68,11 +75,13 @@ class JumpWaits {
   /** The manual time since all due jobs were last done. */
   #aheadMs = 0
 
-  constructor(parts: JobWaitParts) {
+  constructor(parts: JobWaitParts, distanceMs: number) {
     this.#parts = parts
+    this.#distanceMs = distanceMs
     const queues = parts.queues.all()
     for (const queue of queues) this.#maxAddedCountOf(queue)
     for (const id of parts.givenUp.keys()) if (!queues.some((each) => each.id === id)) parts.givenUp.delete(id)
+    for (const id of parts.givenUp.keys()) this.#stalled.add(id)
   }
 
   /** See `ManualPlatform.advance`. */
@@ -102,44 +111,60 @@ class JumpWaits {
   }
 
   #checkLimits(queue: WorkedQueue, stalledMs: number): void {
-    if (stalledMs >= maxStallMs) {
+    const { id, due } = queue
+    if (stalledMs >= (this.#stalled.has(id) ? maxFurtherStallMs : maxStallMs)) {
+      this.#stalled.add(id)
+      this.#giveUp(queue, due, `no handler has begun or ended for ${maxStallMs / 1000} s`)
       // A worker with a free slot can go on beside the handlers that hang.
-      const isBlocked = queue.due.some(({ isRunning }) => !isRunning)
-      this.#giveUp(queue, `no handler has begun or ended for ${maxStallMs / 1000} s`, isBlocked)
-    } else if (queue.addedCount > this.#maxAddedCountOf(queue)) {
-      this.#giveUp(queue, `over ${maxNewJobs} jobs were added during this call`, true)
-    } else if (this.#waitedHereMs >= maxWaitMsPerMoment) {
-      this.#giveUp(queue, `it has waited for handlers for ${maxWaitMsPerMoment / 1000} s at one moment`, true)
-    } else if (this.#waitedMs >= maxWaitMsPerJump) {
-      this.#giveUp(queue, `it has waited for handlers for ${maxWaitMsPerJump / 1000} s`, true)
+      if (due.some(({ isRunning }) => !isRunning)) this.#abandoned.set(id, [])
+      return
+    }
+    if (this.#abandoned.has(id)) return
+    const reason = this.#overloadOf(queue)
+    if (reason !== undefined) {
+      const { running = [], waiting = [] } = Object.groupBy(due, ({ isRunning }) => (isRunning ? 'running' : 'waiting'))
+      this.#giveUp(queue, waiting, reason)
+      this.#abandoned.set(id, running)
+      this.busyGroupIds.add(queue.groupId)
+    } else if (this.#waitedMs >= this.#distanceMs) {
+      // With a real clock the workers would have got no further. A longer jump waits for these jobs again.
+      this.#warn(queue, `it has waited for as long as the ${this.#distanceMs} ms that it skips`)
+      this.#abandoned.set(id, [])
     }
   }
 
-  #giveUp(queue: WorkedQueue, reason: string, isAbandoned: boolean): void {
+  /** The reason why a queue's healthy workers have too much to do, if they have. */
+  #overloadOf(queue: WorkedQueue): string | undefined {
+    if (queue.addedCount > this.#maxAddedCountOf(queue)) return `over ${maxNewJobs} jobs were added during this call`
+    if (queue.due.some(({ retryCount }) => retryCount > maxRetries)) return `a job was retried over ${maxRetries} times`
+    if (this.#waitedHereMs >= maxWaitMsPerMoment)
+      return `it has waited for handlers for ${maxWaitMsPerMoment / 1000} s at one moment`
+    return this.#waitedMs >= maxWaitMsPerJump
+      ? `it has waited for handlers for ${maxWaitMsPerJump / 1000} s`
+      : undefined
+  }
+
+  #giveUp(queue: WorkedQueue, jobs: readonly DueJobs[], reason: string): void {
     const { givenUp } = this.#parts
-    givenUp.set(queue.id, [...(givenUp.get(queue.id) ?? []), ...queue.due])
-    if (isAbandoned) this.#abandoned.add(queue.id)
+    givenUp.set(queue.id, [...(givenUp.get(queue.id) ?? []), ...jobs])
     this.#warn(queue, reason)
   }
 
   /** The queues with due jobs that the jump waits for, each with only those jobs. */
   #awaited(): WorkedQueue[] {
     return this.#parts.queues.all().flatMap((queue) => {
-      if (this.#abandoned.has(queue.id)) return []
       const givenUp = this.#parts.givenUp.get(queue.id) ?? []
-      const isGivenUp = (jobs: DueJobs) => givenUp.some((each) => includes(each, jobs))
-      const kinds = Object.groupBy(queue.due, (jobs) =>
-        isGivenUp(jobs) ? 'givenUp' : jobs.retryCount > maxRetries ? 'endless' : 'awaited',
-      )
-      if (kinds.givenUp === undefined) this.#parts.givenUp.delete(queue.id)
-      else this.#warn({ ...queue, due: kinds.givenUp }, 'an earlier call has given up waiting')
-      if (kinds.endless) this.#warn({ ...queue, due: kinds.endless }, `a job was retried over ${maxRetries} times`)
-      return kinds.awaited ? { ...queue, due: kinds.awaited } : []
+      const { left, others = [] } = Object.groupBy(queue.due, (jobs) => (isAmong(jobs, givenUp) ? 'left' : 'others'))
+      if (left === undefined) this.#parts.givenUp.delete(queue.id)
+      else this.#warn({ ...queue, due: left }, 'an earlier call has given up waiting')
+      const lastJobs = this.#abandoned.get(queue.id)
+      const due = lastJobs === undefined ? others : others.filter((jobs) => isAmong(jobs, lastJobs))
+      return due.length > 0 ? { ...queue, due } : []
     })
   }
 
   #maxAddedCountOf(queue: WorkedQueue): number {
-    const count = this.#maxAddedCounts.get(queue.id) ?? queue.addedCount + queue.scheduledCount() + maxNewJobs
+    const count = this.#maxAddedCounts.get(queue.id) ?? queue.addedCount + 2 * (queue.scheduledCount() + maxNewJobs)
     this.#maxAddedCounts.set(queue.id, count)
     return count
   }
@@ -155,9 +180,16 @@ class JumpWaits {
   }
 }
 
-function includes(outer: DueJobs, inner: DueJobs): boolean {
-  const isAlike = outer.partition === inner.partition && outer.retryCount === inner.retryCount
-  return isAlike && outer.firstOffset <= inner.firstOffset && inner.lastOffset <= outer.lastOffset
+const stateFields = ['partition', 'isRunning', 'retryCount', 'deliveryCount'] as const
+
+/** True if the jobs are among `earlier`, and in the same state. */
+function isAmong(jobs: DueJobs, earlier: readonly DueJobs[]): boolean {
+  return earlier.some(
+    (each) =>
+      stateFields.every((name) => each[name] === jobs[name]) &&
+      each.firstOffset <= jobs.firstOffset &&
+      jobs.lastOffset <= each.lastOffset,
+  )
 }
 
 /** Pauses, and returns the time that counts towards the limits. */

@@ -37,8 +37,10 @@ export function createManualClock(
   const hold = new RequestHold(next)
   const queues = new WorkedQueues(hold, broker)
   const jobWaits = new JobWaits(queues, real, (message) => process.emitWarning(message, { code: 'ROOKERY_JOBS_LEFT' }))
+  let busyGroupIds: ReadonlySet<string> = new Set()
   const jump = async (ms: number) => {
-    const waits = jobWaits.begin()
+    const waits = jobWaits.begin(ms)
+    busyGroupIds = waits.busyGroupIds
     queues.isJumping = true
     await advance(ms, (stepMs, isLast) => {
       const waiting = waits.beforeStep(stepMs, isLast)
@@ -54,5 +56,16 @@ export function createManualClock(
       throw optionError(`advance: ${shown(ms)} ms: expected 0 or more`)
     },
   }
-  return { platform, time: { rules: still, waits: running, onWork: waitFor }, clock, interceptor: queues }
+  // A jump waits for a worker instead. If it gives up a handler that hangs, the lock expires, which a test may want.
+  const lockEndMs = (durationMs: number, memberId: string) => {
+    const groupId = queues.groupIdOf(memberId)
+    const isAwaited = groupId !== undefined && !busyGroupIds.has(groupId)
+    return isAwaited ? still.clock.monotonic() + durationMs : still.lockEndMs(durationMs)
+  }
+  return {
+    platform,
+    time: { rules: { ...still, lockEndMs }, waits: running, onWork: waitFor },
+    clock,
+    interceptor: queues,
+  }
 }

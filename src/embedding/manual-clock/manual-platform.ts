@@ -15,8 +15,8 @@ export interface ManualPlatform {
   /** Real, its time included; calls to files and workers are counted, so that `advance` can wait for them. */
   readonly platform: Platform
   /**
-   * Moves only with `advance`. Its `defer` runs in real turns of the loop. A lock that begins during an advance outlasts it,
-   * because its holder has a real clock, and could not renew it in time.
+   * Moves only with `advance`. Its `defer` runs in real turns of the loop. By `lockEndMs`, a lock that begins during an advance
+   * outlasts it, because its holder has a real clock, and could not renew it in time.
    */
   readonly still: Time & { lockEndMs(durationMs: number): number }
   /** Runs in real time and also jumps with `advance`. For waits of clients, which have their own clocks. */

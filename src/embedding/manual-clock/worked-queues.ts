@@ -12,6 +12,8 @@ export interface DueJobs {
   readonly isRunning: boolean
   /** How often a worker has given them back for later. An expired lock doesn't count. */
   readonly retryCount: number
+  /** The deliveries since then. */
+  readonly deliveryCount: number
 }
 
 /** A topic and a group with a running worker, at one moment. */
@@ -21,7 +23,7 @@ export interface WorkedQueue {
   readonly groupId: string
   readonly topic: string
   readonly due: readonly DueJobs[]
-  /** The number of records that were ever added. */
+  /** The offsets that were ever taken. A scheduled job takes up to two, because it is delivered in a transaction. */
   readonly addedCount: number
   /** At least the number of jobs that are scheduled for the topic. */
   scheduledCount(): number
@@ -83,6 +85,11 @@ export class WorkedQueues implements Interceptor {
     return isAtWork ? { ...fetch, maxWaitMs: hurriedWaitMs } : fetch
   }
 
+  /** Undefined if the member is no worker. */
+  groupIdOf(memberId: string): string | undefined {
+    return this.#workers.get(memberId)?.groupId
+  }
+
   all(): WorkedQueue[] {
     const broker = this.#broker()
     const queues = new Map<string, WorkedQueue>()
@@ -104,12 +111,26 @@ function queueOf(broker: ObservedBroker, id: string, groupId: string, topic: Top
   const due = logs.flatMap(({ partition, startOffset, endOffset }): DueJobs[] => {
     const ranges = share.dueOf({ groupId, topicId: topic.topicId, partition })
     if (ranges !== undefined) {
-      return ranges.map(({ firstOffset, lastOffset, state, retry }) => {
-        return { partition, firstOffset, lastOffset, isRunning: state === 'acquired', retryCount: retry?.sequence ?? 0 }
+      return ranges.map(({ firstOffset, lastOffset, state, retry, deliveryCount }) => {
+        return {
+          partition,
+          firstOffset,
+          lastOffset,
+          isRunning: state === 'acquired',
+          retryCount: retry?.sequence ?? 0,
+          deliveryCount,
+        }
       })
     }
     // The worker's first fetch will tell which of these records are jobs of its group.
-    const unread = { partition, firstOffset: startOffset, lastOffset: endOffset - 1, isRunning: false, retryCount: 0 }
+    const unread = {
+      partition,
+      firstOffset: startOffset,
+      lastOffset: endOffset - 1,
+      isRunning: false,
+      retryCount: 0,
+      deliveryCount: 0,
+    }
     return startOffset < endOffset ? [unread] : []
   })
   const scheduledCount = () => {

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { startBroker } from '../../../src/index.ts'
 import { type JobHandler, openQueue, type WorkOptions, work } from '../../../src/queue.ts'
-import { until } from '../../support/condition.ts'
 import { slowProcessor } from '../../support/slow-processor.ts'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
@@ -88,23 +87,31 @@ describe.for([
   test('one jump runs all attempts of 3,000 jobs', { tags: 'long' }, () => retryAll(3000))
 })
 
-test('a jump gives up a handler that hangs, says so, and expires only a lock that was taken before it', async () => {
+test('a jump gives up a handler that hangs, says so, and lets its lock expire', async () => {
   await using site = await startSite()
-  const { broker, queue } = site
   const runs: string[] = []
   await site.work({ concurrency: 5 }, async (job) => {
     runs.push(`${job.json()} ${job.deliveryCount}`)
-    if (job.json() === 'hanging') await new Promise(() => undefined)
+    if (job.json() === 'hanging' && job.deliveryCount < 3) await new Promise(() => undefined)
   })
-  await queue.addMany([{ value: 'hanging' }, { value: 'healthy', delay: '1h' }])
-  await until(() => runs.length === 1, 'the handler hangs')
-  await broker.clock.advance(dayMs)
-  expect(runs).toEqual(['hanging 1', 'hanging 2', 'healthy 1'])
+  await site.queue.addMany([
+    { value: 'hanging', delay: '1h' },
+    { value: 'healthy', delay: '2h' },
+  ])
+  await site.broker.clock.advance(dayMs)
+  expect(runs).toEqual(['hanging 1', 'hanging 2', 'hanging 3', 'healthy 1'])
   expect(site.warnings()).toEqual([
     expect.stringContaining('group mailers has not finished 1 due job of mail: no handler has begun or ended for 2 s'),
   ])
-  await broker.clock.advance(30_000)
-  await until(() => runs.at(-1) === 'hanging 3', 'the next jump has expired the lock')
+})
+
+test('a job for each minute runs 1,440 times in a jump of a day', { tags: 'long' }, async () => {
+  await using site = await startSite()
+  let runCount = 0
+  await site.work({}, () => void runCount++)
+  await site.queue.add('tick', { id: 'tick', repeat: '* * * * *' })
+  await site.broker.clock.advance(dayMs + 1)
+  expect([runCount, site.warnings()]).toEqual([1440, []])
 })
 
 test('a jump ends beside a job that always adds another, and says so', { tags: 'long' }, async () => {

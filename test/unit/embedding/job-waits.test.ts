@@ -3,7 +3,7 @@ import { JobWaits } from '../../../src/embedding/manual-clock/job-waits.ts'
 import type { DueJobs } from '../../../src/embedding/manual-clock/worked-queues.ts'
 
 const job = (offset: number, more: Partial<DueJobs> = {}): DueJobs[] => [
-  { partition: 0, firstOffset: offset, lastOffset: offset, isRunning: true, retryCount: 0, ...more },
+  { partition: 0, firstOffset: offset, lastOffset: offset, isRunning: true, retryCount: 0, deliveryCount: 1, ...more },
 ]
 
 /** One queue, whose due jobs are a function of the real time. Each poll takes `pollMs`, of which `busyMs` are busy. */
@@ -24,8 +24,8 @@ function setUp(dueAt: (nowMs: number) => DueJobs[], { pollMs = 10, busyMs = 0 } 
   const platform = { clock, timers: { set, defer() {} }, loopTimes: () => ({ busyMs: polls * busyMs, cpuMs: 0 }) }
   const waits = new JobWaits({ all: () => [queue()] }, platform, (message) => warnings.push(message))
   /** Returns the real time that a jump of so many steps takes. */
-  const jump = async (stepCount = 1) => {
-    const [startMs, steps] = [clock.monotonic(), waits.begin()]
+  const jump = async (stepCount = 1, distanceMs = 86_400_000) => {
+    const [startMs, steps] = [clock.monotonic(), waits.begin(distanceMs)]
     for (let step = 0; step < stepCount; step++) await steps.beforeStep(60_000, false)
     return clock.monotonic() - startMs
   }
@@ -38,6 +38,17 @@ test('a handler that hangs costs one jump 2 s, and each jump says that it leaves
   expect(warnings).toEqual([expect.stringContaining('for 2 s'), expect.stringContaining('an earlier call')])
 })
 
+test('each further handler that hangs costs a quarter of a second', async () => {
+  const { jump } = setUp((nowMs) => (nowMs < 2010 ? job(0) : [...job(0), ...job(1)]))
+  expect(await jump(5)).toBe(2270)
+})
+
+test('a short jump waits no longer than the time that it skips, and a longer one waits again', async () => {
+  const { jump, warnings } = setUp((nowMs) => (nowMs < 1500 ? job(0) : []))
+  expect([await jump(1, 100), await jump()]).toEqual([110, 1390])
+  expect(warnings).toEqual([expect.stringContaining('the 100 ms that it skips')])
+})
+
 test.for([
   ['busy', { pollMs: 10, busyMs: 10 }],
   ['stopped', { pollMs: 1000 }],
@@ -47,9 +58,9 @@ test.for([
 })
 
 test.for([
-  ['slow handlers', (nowMs: number) => job(Math.floor(nowMs / 1000)), 10_010, 'for 10 s at one moment'],
-  ['new jobs', (nowMs: number) => job(nowMs), 2520, 'over 2000 jobs were added'],
-  ['retries', (nowMs: number) => job(0, { retryCount: nowMs / 10 }), 2010, 'retried over 200 times'],
+  ['slow handlers', (nowMs: number) => job(Math.floor(nowMs / 1000)), 11_000, 'for 10 s at one moment'],
+  ['new jobs', (nowMs: number) => job(nowMs), 5020, 'over 2000 jobs were added'],
+  ['retries', (nowMs: number) => job(0, { retryCount: nowMs / 10 }), 2020, 'retried over 200 times'],
 ] as const)('a jump ends beside %s without end, and says why', async ([, dueAt, tookMs, reason]) => {
   const { jump, warnings } = setUp(dueAt)
   expect([await jump(5), warnings]).toEqual([tookMs, [expect.stringContaining(reason)]])

@@ -236,7 +236,7 @@ export class PartitionLeader {
     if (first === undefined) this.#emptyRead = next
     else if (!first.isControl) this.#bytesPerRecord = first.sizeBytes / (first.lastOffsetDelta + 1)
     const nowMs = this.#nowMs
-    const deadlineMs = this.#lockEndMs(settings.shareRecordLockDurationMs)
+    const deadlineMs = this.#lockEndMs(settings.shareRecordLockDurationMs, memberId)
     this.#state.acquire(acquired, memberId, nowMs, deadlineMs)
     for (const chunk of chunks) delivery.chunks.push(chunk)
     for (const records of acquired) {
@@ -343,7 +343,7 @@ export class PartitionLeader {
     if (last !== undefined && last.lastOffset >= this.#replica.highWatermark) {
       return refused('INVALID_REQUEST', `Offset ${last.lastOffset} is beyond the end of the queue`)
     }
-    const deadlineMs = this.#lockEndMs(shareRecordLockDurationMs)
+    const deadlineMs = this.#lockEndMs(shareRecordLockDurationMs, memberId)
     const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs, this.#delays.now)
     if (refusal !== undefined) return refused(refusal.error, refusal.message)
     this.#parts.probe.countAcknowledged(acknowledgements)
@@ -390,8 +390,8 @@ export class PartitionLeader {
     this.#parts.onClosed(this)
   }
 
-  #lockEndMs(durationMs: number): number {
-    return this.#parts.ruleTime.lockEndMs?.(durationMs) ?? this.#nowMs + durationMs
+  #lockEndMs(durationMs: number, memberId: string): number {
+    return this.#parts.ruleTime.lockEndMs?.(durationMs, memberId) ?? this.#nowMs + durationMs
   }
 
   /** One timer serves all locks. It is not moved when a lock ends early. */
