@@ -70,7 +70,10 @@ async function convertToJavaScript(directory: string): Promise<void> {
   for (const name of await readdir(directory, { recursive: true })) {
     if (!name.endsWith('.ts') || name.endsWith('.d.ts')) continue
     const path = join(directory, name)
-    const code = stripTypeScriptTypes(await readFile(path, 'utf8')).replace(/('\.\.?\/[^']+)\.ts'/g, "$1.js'")
+    const code = stripTypeScriptTypes(await readFile(path, 'utf8'))
+      .replace(/('\.\.?\/[^']+)\.ts'/g, "$1.js'")
+      // From 0.12 on, the extension tells whether a file is in the bundle, from where the package's other files are nearer.
+      .replaceAll("import.meta.url.endsWith('.ts') ? '../", "true ? '../")
     await writeFile(path.replace(/\.ts$/, '.js'), code)
     await rm(path)
   }
