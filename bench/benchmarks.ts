@@ -46,9 +46,14 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   jobs: {
     summary: 'streams and queues of a Node service, beside NATS, Redis, BullMQ and RabbitMQ',
-    flags: 'rows systems runs save seconds warm-up against',
+    flags: 'rows systems columns runs save seconds warm-up against',
     runs: () => [5, 3],
     load: () => import('./jobs/index.ts'),
+  },
+  'kept-records': {
+    summary: 'memory while the states of jobs expire as fast as they come, and the load of a million results',
+    flags: 'rows seconds',
+    load: () => import('./kept-records/index.ts'),
   },
   start: {
     summary: 'start-up time and memory',

@@ -11,7 +11,7 @@ const options = [
     '--rows <TEXT>',
     "only cases with one of these texts in their names, as in 'keyed|TLS' (partitions: 1000, 10000 or 30000)",
   ),
-  new Option('--columns <TEXT>', 'only these of defaults, neither, both and floor, with | between them'),
+  new Option('--columns <TEXT>', 'only these of defaults, neither, both and floor, or for jobs the sides with such a name; | goes between them'),
   new Option('--systems <TEXT>', "only systems with TEXT in their names, such as 'rookery' or 'kafka-kraft'"),
   whole('--runs <N>', 'of each case, or pairs with --against', maxRuns),
   seconds('--seconds <N>', 'the length of a run'),

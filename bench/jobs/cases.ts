@@ -8,10 +8,17 @@ export interface Load {
   readonly pauseMs?: number
   /** Of a worker. */
   readonly concurrency: number
+  /** Each job has an id of its own, which is held against duplicates, or under which its result is stored. */
+  readonly ids?: 'unique' | 'tracked'
 }
+
+/** The time for which ids and results are kept. It is short, so that a warm system also deletes as many as it stores. */
+export const keptSeconds = 10
 
 export const loads: readonly Load[] = [
   { name: '100 callers', callers: 100, concurrency: 100 },
+  { name: '100 callers, unique', callers: 100, concurrency: 100, ids: 'unique' },
+  { name: '100 callers, tracked', callers: 100, concurrency: 100, ids: 'tracked' },
   { name: '10 callers', callers: 10, concurrency: 100 },
   { name: '1 caller', callers: 1, concurrency: 100 },
   { name: 'idle worker', callers: 1, pauseMs: 40, concurrency: 1 },
@@ -19,9 +26,9 @@ export const loads: readonly Load[] = [
 
 export const nodeCounts = [1, 3]
 
-/** Only a worker can be idle. Ten callers are measured only for the stream on three nodes, which keeps the benchmark short. */
-export function isMeasured(isQueue: boolean, nodeCount: number, { callers, pauseMs }: Load): boolean {
-  if (pauseMs !== undefined) return isQueue
+/** Only a worker can be idle, and only jobs have ids. Ten callers are measured only for the stream on three nodes, which keeps the benchmark short. */
+export function isMeasured(isQueue: boolean, nodeCount: number, { callers, pauseMs, ids }: Load): boolean {
+  if (pauseMs !== undefined || ids !== undefined) return isQueue
   return callers !== 10 || (!isQueue && nodeCount === 3)
 }
 

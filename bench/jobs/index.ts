@@ -22,6 +22,7 @@ const defaultWarmUpSeconds = 120
  *
  * Workload: one process sends messages of 200 B as JSON, and consumes them with a handler that only parses them. A run ends
  * when every message is handled. A queue's worker acknowledges each message, and a stream's consumer only its position.
+ * Two more loads give each job an id, which prevents duplicates, or under which the handler's result is stored.
  * The file of each system has its settings. `--against` adds the brokers and the client of another build.
  *
  * V8 needs up to a minute to compile a node's hot code. So each side is warmed until its rate is level, by the rule of the
@@ -41,17 +42,18 @@ export async function run(context: Context): Promise<void> {
 }
 
 async function measureWarm(context: Context, systems: readonly System[], nodeCount: number, seconds: number) {
-  const { directory, warmUp: maxWarmUpSeconds = defaultWarmUpSeconds, runs, rows, results } = context
+  const { directory, warmUp: maxWarmUpSeconds = defaultWarmUpSeconds, runs, rows, columns, results } = context
   const isWanted = (isQueue: boolean, load: Load) =>
     isMeasured(isQueue, nodeCount, load) && matches(caseName(isQueue, nodeCount, load), rows)
   if (!loads.some((load) => isWanted(true, load) || isWanted(false, load))) return
   await using stack = new AsyncDisposableStack()
-  const sides: Side[] = []
+  let sides: Side[] = []
   for (const system of systems) sides.push(...(await system.start({ nodeCount, directory, stack })))
+  sides = sides.filter(({ name }) => matches(name, columns))
   for (const load of loads) {
     await using channels = new AsyncDisposableStack()
     const services: { readonly service: Service; readonly warmed: WarmUp | undefined }[] = []
-    for (const side of sides.filter(({ isQueue }) => isWanted(isQueue, load))) {
+    for (const side of sides.filter(({ isQueue, hasIds }) => isWanted(isQueue, load) && (hasIds || !load.ids))) {
       const service = channels.use(await openService(side, load))
       // A load with pauses has no rate to level off. The loads before it have warmed the servers.
       const warmed = load.pauseMs === undefined ? await warmUp(service, maxWarmUpSeconds) : undefined

@@ -18,6 +18,7 @@ interface Delivery {
 }
 
 const program = rivalPath('bin/nats-server')
+const streamCount = 12
 
 /** JetStream with a stream in files and a durable pull consumer: with its defaults, and with `sync_interval: always`. */
 export const nats: System = {
@@ -76,5 +77,25 @@ async function start(site: Site, syncs: boolean): Promise<Side[]> {
     }
   }
   const name = `NATS ${admin.info.version} JetStream, ${syncs ? 'syncs' : 'no sync'}`
-  return [false, true].map((isQueue) => ({ name, isQueue, open: (options) => open(isQueue, options) }))
+  const single = [false, true].map((isQueue): Side => ({ name, isQueue, open: (options) => open(isQueue, options) }))
+  const twelve: Side = {
+    name: name.replace('JetStream,', `JetStream, ${streamCount} streams,`),
+    isQueue: false,
+    open: (options) => openMany(options, (each) => open(false, each)),
+  }
+  return [...single, twelve]
+}
+
+/** The same work as a topic with as many partitions: each stream has its own leader, log and consumer. */
+async function openMany(
+  options: ChannelOptions,
+  open: (options: ChannelOptions) => Promise<Channel>,
+): Promise<Channel> {
+  const channels: Channel[] = []
+  while (channels.length < streamCount)
+    channels.push(await open({ ...options, name: `${options.name}-${channels.length}` }))
+  return {
+    send: (message) => channels[message.sequence % streamCount]!.send(message),
+    close: () => Promise.all(channels.map((channel) => channel.close())),
+  }
 }

@@ -1,6 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../test/support/processes/free-ports.ts'
+import { keptSeconds } from './cases.ts'
 import { isInstalled, requireRival, rivalPath, startServer } from './rival-servers.ts'
 import type { Channel, ChannelOptions, Message, Side, Site, System } from './system.ts'
 
@@ -34,7 +35,7 @@ async function start(site: Site, syncs: boolean): Promise<Side[]> {
       isQueue,
       open: (options: ChannelOptions) => openStream(port, isQueue, options),
     })),
-    { name: bullmq, isQueue: true, open: (options) => openBullmq(port, options) },
+    { name: bullmq, isQueue: true, hasIds: true, open: (options) => openBullmq(port, options) },
   ]
 }
 
@@ -73,11 +74,20 @@ async function openStream(
   }
 }
 
-async function openBullmq(port: number, { name, concurrency, handle }: ChannelOptions): Promise<Channel> {
+/** BullMQ knows an id, and has its result, for as long as it keeps the finished job. */
+async function openBullmq(port: number, { name, concurrency, ids, handle }: ChannelOptions): Promise<Channel> {
   const { Queue, Worker } = requireRival('bullmq')
   const connection = { host, port }
-  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
-  const worker = new Worker(name, async ({ data }: { data: Message }) => handle(data), { connection, concurrency })
+  const removeOnComplete = ids === undefined || { age: keptSeconds }
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete } })
+  const run = async ({ data }: { data: Message }) => {
+    handle(data)
+    return ids === 'tracked' ? { sequence: data.sequence } : undefined
+  }
+  const worker = new Worker(name, run, { connection, concurrency })
   await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()])
-  return { send: (message) => queue.add('job', message), close: () => Promise.all([worker.close(), queue.close()]) }
+  return {
+    send: (message) => queue.add('job', message, ids === 'unique' ? { jobId: `job-${message.sequence}` } : undefined),
+    close: () => Promise.all([worker.close(), queue.close()]),
+  }
 }

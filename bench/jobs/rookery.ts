@@ -1,9 +1,11 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { counted } from '../../src/foundation/base/index.ts'
 import { v8BackgroundSeconds } from '../rig/jit-compiler.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
-import type { Channel, ChannelOptions, Side, Site, System } from './system.ts'
+import { keptSeconds } from './cases.ts'
+import type { Channel, ChannelOptions, Message, Side, Site, System } from './system.ts'
 
 /** The brokers and the client of one checkout. They have their defaults, so they sync before they confirm. */
 export function rookery(name: string, checkout: string): System {
@@ -28,18 +30,29 @@ async function start(system: string, checkout: string, { nodeCount, stack }: Sit
       close: () => consumer.stop(),
     }
   }
-  const openWorker = async ({ name, concurrency, handle }: ChannelOptions): Promise<Channel> => {
+  const openWorker = async ({ name, concurrency, ids, handle }: ChannelOptions): Promise<Channel> => {
     const target = { bootstrapServers, topic: name }
-    const queue = await openQueue(target)
-    const worker = await work({ ...target, group: name, from: 'earliest', concurrency }, async (job) =>
-      handle(job.json()),
-    )
-    return { send: (value) => queue.add(value), close: () => Promise.all([worker.stop(), queue.close()]) }
+    const kept = { for: keptSeconds * 1000 }
+    const queue = await (ids === 'tracked'
+      ? openQueue({ ...target, track: { group: name, ...kept } })
+      : openQueue(target))
+    const worker = await work<Message>({ ...target, group: name, from: 'earliest', concurrency }, async (job) => {
+      const message = job.json()
+      handle(message)
+      return ids === 'tracked' ? { sequence: message.sequence } : undefined
+    })
+    const optionsOf = ({ sequence }: Message) =>
+      ids === 'unique' ? { id: `job-${sequence}`, unique: kept } : undefined
+    return {
+      send: (value) => queue.add(value, optionsOf(value)),
+      close: () => Promise.all([worker.stop(), queue.close()]),
+    }
   }
   return [false, true].flatMap((isQueue) =>
     [1, 12].map((partitions) => ({
       name: `${system}, ${counted(partitions, 'partition')}, syncs`,
       isQueue,
+      hasIds: partitions === 1 && existsSync(join(checkout, 'src/client/queue/job-ids.ts')),
       compilerSeconds: () => nodes.reduce((sum, { pid }) => sum + v8BackgroundSeconds(pid), 0),
       async open(options) {
         await kafka.createTopic(options.name, { partitions })

@@ -37,11 +37,13 @@ export async function warmUp({ side, measure }: Service, maxSeconds: number): Pr
   return { warmUpSeconds: Math.round(elapsedSeconds()), isSteady: isWarm(windows) }
 }
 
-export async function openService(side: Side, { callers, pauseMs, concurrency }: Load): Promise<Service> {
+export async function openService(side: Side, { callers, pauseMs, concurrency, ids }: Load): Promise<Service> {
   let delays: number[] = []
+  let sequence = 0
   const channel = await side.open({
     name: `jobs-${channelCount++}`,
     concurrency,
+    ...(ids && { ids }),
     handle: ({ sentMs }) => void delays.push(performance.now() - sentMs),
   })
   const measure = async (seconds: number): Promise<Figures> => {
@@ -52,7 +54,8 @@ export async function openService(side: Side, { callers, pauseMs, concurrency }:
       do {
         // A fixed pause could fall into step with a worker's polls.
         if (pauseMs !== undefined) await sleep(pauseMs * (0.5 + Math.random()))
-        await channel.send({ sequence: sentCount++, sentMs: performance.now(), text })
+        sentCount++
+        await channel.send({ sequence: sequence++, sentMs: performance.now(), text })
       } while (performance.now() < startMs + seconds * 1000)
     }
     await Promise.all(Array.from({ length: callers }, call))

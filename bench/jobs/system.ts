@@ -1,3 +1,5 @@
+import type { Load } from './cases.ts'
+
 export interface Message {
   readonly sequence: number
   /** `performance.now()` at the send. */
@@ -12,7 +14,7 @@ export interface Channel {
   close(): Promise<unknown>
 }
 
-export interface ChannelOptions {
+export interface ChannelOptions extends Pick<Load, 'ids'> {
   readonly name: string
   /** The most jobs that a worker holds. */
   readonly concurrency: number
@@ -24,6 +26,8 @@ export interface Side {
   readonly name: string
   /** A worker acknowledges each job. Otherwise one acknowledgement covers all earlier messages. */
   readonly isQueue: boolean
+  /** It can run the loads with `ids`. */
+  readonly hasIds?: boolean
   /** The processor time of the servers' JIT compilers so far. Left out if they compile nothing while they run. */
   compilerSeconds?(): number
   open(options: ChannelOptions): Promise<Channel>

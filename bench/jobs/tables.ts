@@ -43,7 +43,7 @@ export function serviceHeadline(stored: readonly Row[]): string {
   }
   return (
     `On three nodes of ${releaseText(rows)}, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
-    `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*no sync/)}, or ${rateOf(/^NATS.*syncs/)} if it waits for the disk.`
+    `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*JetStream, no sync/)}, or ${rateOf(/^NATS.*JetStream, syncs/)} if it waits for the disk.`
   )
 }
 
