@@ -1,14 +1,9 @@
-name: Long run
+# Tries new seeds every night. It is meant to fail sometimes: that seed then goes into the check, with its fix.
+name: Search
 
 on:
   schedule:
     - cron: "17 2 * * *"
-  workflow_call:
-    inputs:
-      once:
-        description: Run every step once, however long that takes
-        type: boolean
-        default: false
   workflow_dispatch:
     inputs:
       minutes:
@@ -21,7 +16,7 @@ permissions:
 
 jobs:
   long:
-    name: npm run test:long
+    name: npm run test:long -- --search
     runs-on: ubuntu-latest
     timeout-minutes: 355
     container:
@@ -42,10 +37,7 @@ jobs:
         with:
           init-shell: none
       - run: node scripts/ensure-installed.cjs && scripts/install-peers.sh --long
-      - run: npm run test:long -- --once
-        if: inputs.once
-      - run: npm run test:long -- --minutes "$MINUTES"
-        if: ${{ !inputs.once }}
+      - run: npm run test:long -- --search --minutes "$MINUTES"
         env:
           MINUTES: ${{ inputs.minutes || 180 }}
       - uses: actions/upload-artifact@v7
@@ -53,31 +45,3 @@ jobs:
         with:
           name: failed-steps
           path: long-run
-
-  # The job above runs in a container without an engine, and skips these tests.
-  deploy:
-    name: Docker and Kubernetes
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0 # the chart is upgraded from a released commit
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 24
-          cache: npm
-      - uses: azure/setup-helm@v5
-      - uses: helm/kind-action@v1
-        with:
-          cluster_name: rookery
-      - name: Build the images
-        run: |
-          docker build -f docker/Dockerfile -t rookery .
-          git archive 73794730 | docker build -f docker/Dockerfile -t rookery:73794730 -
-          kind load docker-image --name rookery rookery:latest rookery:73794730
-      # The install comes first, because it empties node_modules, where the application is built.
-      - run: node scripts/ensure-installed.cjs && scripts/build-apps.sh testcontainers
-      - run: >-
-          npm test -- --maxWorkers=1 test/platforms/engine.test.ts test/platforms/chart.test.ts
-          ROOKERY_TEST_DOCKER_HOST=unix:///var/run/docker.sock ROOKERY_TEST_KUBECONFIG="$HOME/.kube/config"

@@ -13,13 +13,11 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  long:
-    uses: ./.github/workflows/long.yml
-    with:
-      once: true
+  check:
+    uses: ./.github/workflows/check.yml
 
   publish:
-    needs: [ci, long]
+    needs: [ci, check]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     environment: release

@@ -1,6 +1,6 @@
 /**
- * The seeds of a test's series. They begin at 1, so that `.ci/run` is repeatable. `npm run test:long` runs every test file
- * that imports this one with a `ROOKERY_FIRST_SEED` that no earlier run had.
+ * The seeds of a test's series. They begin at 1, so that `.ci/run` is repeatable. The search of `npm run test:long` runs every
+ * test file that imports this one with a `ROOKERY_FIRST_SEED` that no earlier run had. Its check sets that variable to 1.
  */
 
 export const firstSeed = Number(process.env.ROOKERY_FIRST_SEED ?? 1)

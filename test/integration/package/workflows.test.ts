@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { writeFiles } from '../../package/projects.ts'
+import { jobNames } from '../../support/long-run/jobs.ts'
 import { maxStepMs } from '../../support/long-run/run.ts'
 import { root } from '../../support/manual/readme.ts'
 import { runProgram } from '../../support/processes/programs.ts'
@@ -17,6 +18,7 @@ const scriptsOf = (name: string, job: string): string[] =>
 test.each([
   ['ci', 'gate'],
   ['long', 'long'],
+  ['check', 'check'],
 ])("in the container of %s.yml, a test can clone the checkout, which the runner's user owns", async (name, job) => {
   await using folder = await temporaryFolder()
   const trust = scriptsOf(name, job).find((script) => script.includes('safe.directory'))
@@ -33,8 +35,16 @@ test("the long run's largest budget leaves time for the installs and for a last 
   expect(installMinutes + budgetMinutes + maxStepMs / 60_000).toBeLessThanOrEqual(jobs.long['timeout-minutes'])
 })
 
+test('a release waits for every job of the check, and not for the search', () => {
+  expect(workflow('check').jobs.check.strategy.matrix.job).toEqual(jobNames)
+  const { jobs } = workflow('release')
+  expect(jobs.publish.needs.map((name: string) => jobs[name].uses)).toEqual(
+    ['ci', 'check'].map((name) => `./.github/workflows/${name}.yml`),
+  )
+})
+
 test('the nightly job installs before it builds its application, because the install empties node_modules', () => {
-  expect(scriptsOf('long', 'deploy').join('\n')).toMatch(/ensure-installed.*build-apps/s)
+  expect(scriptsOf('check', 'deploy').join('\n')).toMatch(/ensure-installed.*build-apps/s)
 })
 
 test('every runner gets the same Node from the lock file', () => {

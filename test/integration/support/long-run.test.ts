@@ -20,6 +20,8 @@ function runsIn(directory: string) {
     runLong({
       required: required.map(step),
       explorations: explorations.map(step),
+      sources: () => 'first',
+      stateFile: 'state.json',
       isOnce: false,
       budgetMs: 60_000,
       resume: false,
@@ -80,4 +82,31 @@ test('a run without time reports its steps as left', async () => {
   const { lines, run } = runsIn(folder.path)
   expect(await run(['a'], ['b'], { budgetMs: 0 })).toEqual({ failed: 0, left: 2 })
   expect(lines[0]).toContain('2 steps have not run')
+})
+
+test('a pass counts only for its sources, and a failure keeps its seed for the next ones', async () => {
+  await using folder = await temporaryFolder()
+  const { started, run } = runsIn(folder.path)
+  await run(['good', 'bad'], [])
+  await writeFile(join(folder.path, 'mended'), '')
+  expect(await run(['good', 'bad'], [], { resume: true, sources: () => 'second' })).toEqual({ failed: 0, left: 0 })
+  expect(started.slice(2)).toEqual([['good', expect.any(Number)], started[1]])
+})
+
+test('a step during which the sources have changed is still left', async () => {
+  await using folder = await temporaryFolder()
+  const { started, run } = runsIn(folder.path)
+  const sources = () => (started.length === 0 ? 'first' : 'second')
+  expect(await run(['a', 'b'], [], { sources })).toEqual({ failed: 0, left: 1 })
+})
+
+test('the jobs of a check have a fixed seed, and add up to one result', async () => {
+  await using folder = await temporaryFolder()
+  const { started, run } = runsIn(folder.path)
+  for (const name of ['a', 'b']) await run([name], [], { seed: 1 })
+  expect(await run(['a', 'b'], [], { seed: 1, resume: true })).toEqual({ failed: 0, left: 0 })
+  expect(started).toEqual([
+    ['a', 1],
+    ['b', 1],
+  ])
 })

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createVitest } from 'vitest/node'
 import { filesThatLoad, longTag } from '../../support/long-run/imports.ts'
-import { requiredSteps } from '../../support/long-run/steps.ts'
+import { jobNames, jobOf } from '../../support/long-run/jobs.ts'
+import { checkSteps, requiredSteps } from '../../support/long-run/steps.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 test('the long run finds the same tagged files as vitest, also where an imported suite has the tag', async () => {
@@ -35,4 +36,11 @@ test('the long run finds the same tagged files as vitest, also where an imported
 
 test('the long run has the install matrix', () => {
   expect(requiredSteps().map(({ name }) => name)).toContain('test/integration/package/package.test.ts')
+})
+
+test('every job of the check has steps, and no step has a limit of time that would choose its seeds', () => {
+  const steps = checkSteps()
+  expect(new Set(steps.map(jobOf))).toEqual(new Set(jobNames))
+  expect(new Set(steps.map(({ name }) => name)).size).toBe(steps.length)
+  expect(steps.flatMap((step) => step.command(1))).not.toContain('--seconds')
 })

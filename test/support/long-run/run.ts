@@ -1,5 +1,8 @@
-/** Runs the steps of `npm run test:long` within a time budget, and saves the result of each, so that a run can resume. */
-import { execFileSync, spawn } from 'node:child_process'
+/**
+ * Runs the steps of `npm run test:long` within a time budget, and saves the result of each, so that a run can resume.
+ * A pass counts only for the sources and tests that it ran on. A failure keeps its seed, so that a fix is tried with it.
+ */
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,6 +26,12 @@ export interface LongRunOptions {
   readonly explorations: readonly Step[]
   /** No step runs a second time, so the run may end before the time is up. */
   readonly isOnce: boolean
+  /** The seed of every step. Without it, each gets one that no earlier run had. */
+  readonly seed?: number | undefined
+  /** Identifies the present sources and tests. */
+  readonly sources: () => string
+  /** The name of the file with the results, in `directory`. */
+  readonly stateFile: string
   readonly budgetMs: number
   readonly resume: boolean
   readonly jobs: number
@@ -34,24 +43,34 @@ export interface LongRunOptions {
 
 /** The latest result of a step. */
 interface Result {
-  readonly commit: string
+  /** Null if the sources changed while it ran. */
+  readonly sources: string | null
   readonly seed: number
+  readonly seconds: number
   /** Present if the step failed. */
   readonly replay?: string
+}
+
+/** The saved results by step, without the passes of other sources. */
+export function readResults(statePath: string, sources: string): Record<string, Result> {
+  const saved: Record<string, Result> = existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : {}
+  return Object.fromEntries(
+    Object.entries(saved).filter(([, each]) => each.sources === sources || each.replay !== undefined),
+  )
 }
 
 /** Returns the numbers of steps that failed, and that have not run. */
 export async function runLong(options: LongRunOptions): Promise<{ failed: number; left: number }> {
   const { required, explorations, directory, signal, print } = options
-  const statePath = join(directory, 'state.json')
-  const saved = options.resume && existsSync(statePath) ? readFileSync(statePath, 'utf8') : '{}'
-  const results = JSON.parse(saved) as Record<string, Result>
-  const hasFailed = ({ name }: Step) => results[name]?.replay !== undefined
+  const statePath = join(directory, options.stateFile)
   const steps = [...required, ...explorations]
+  // The results of other steps stay, because the jobs of the check run one by one.
+  const results = readResults(statePath, options.sources())
+  if (!options.resume) for (const { name } of steps) delete results[name]
+  const hasFailed = ({ name }: Step) => results[name]?.replay !== undefined
   const isDue = (step: Step) => results[step.name] === undefined || hasFailed(step)
   const repeated = options.isOnce ? [] : explorations
   const queue = [...steps.filter(isDue), ...repeated.filter((step) => !isDue(step))]
-  const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim()
   const endMs = performance.now() + options.budgetMs
   mkdirSync(directory, { recursive: true })
 
@@ -59,18 +78,20 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
     for (let step = queue.shift(); step !== undefined; step = queue.shift()) {
       if (performance.now() >= endMs || signal.aborted) return
       // The clock gives seeds that no earlier run had, on any machine.
-      const seed = hasFailed(step) ? results[step.name]!.seed : Date.now()
+      const seed = options.seed ?? (hasFailed(step) ? results[step.name]!.seed : Date.now())
       const outputPath = join(directory, `${step.name.replace(/\W+/g, '-')}-${seed}.log`)
-      const startMs = performance.now()
+      const [startMs, before] = [performance.now(), options.sources()]
       const hasPassed = await execute(step.command(seed), outputPath, signal)
       if (signal.aborted) return
-      print(`${hasPassed ? 'passed' : 'FAILED'} in ${Math.round((performance.now() - startMs) / 1000)} s: ${step.name}`)
+      const seconds = Math.round((performance.now() - startMs) / 1000)
+      const result = { sources: options.sources() === before ? before : null, seed, seconds }
+      print(`${hasPassed ? 'passed' : 'FAILED'} in ${seconds} s: ${step.name}`)
       if (hasPassed) {
-        results[step.name] = { commit, seed }
+        results[step.name] = result
         rmSync(outputPath)
         if (repeated.includes(step)) queue.push(step)
       } else {
-        results[step.name] = { commit, seed, replay: step.replay(seed, readFileSync(outputPath, 'utf8')) }
+        results[step.name] = { ...result, replay: step.replay(seed, readFileSync(outputPath, 'utf8')) }
         print(`  output: ${outputPath}\n  replay: ${results[step.name]!.replay}`)
       }
       writeFileSync(`${statePath}.tmp`, `${JSON.stringify(results, undefined, 2)}\n`)
@@ -79,12 +100,12 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
   }
   await Promise.all(Array.from({ length: options.jobs }, work))
 
-  const done = steps.filter(({ name }) => results[name] !== undefined)
+  const sources = options.sources()
+  const done = steps.filter((step) => results[step.name]?.sources === sources || hasFailed(step))
   const failed = done.filter(hasFailed)
   const left = steps.length - done.length
   for (const { name } of failed) print(`FAILED: ${name}\n  ${results[name]!.replay}`)
-  if (left > 0) print(`${left} steps have not run: \`npm run test:long -- --resume\` continues`)
-  print(`Commits: ${[...new Set(done.map(({ name }) => results[name]!.commit))].join(', ')}`)
+  if (left > 0) print(`${left} steps have not run on these sources and tests: the same command with --resume continues`)
   print(`${done.length - failed.length} passed, ${failed.length} failed`)
   return { failed: failed.length, left }
 }

@@ -1,4 +1,7 @@
-/** The steps of `npm run test:long`. */
+/**
+ * The steps of `npm run test:long`. It answers two questions. The check asks whether every known case still passes, and must
+ * always say yes, so its seeds are fixed. The search asks whether a new seed can find something, and should sometimes say yes.
+ */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,14 +10,21 @@ import { filesThatLoad, longTag } from './imports.ts'
 import type { Step } from './run.ts'
 
 const root = join(import.meta.dirname, '../../..')
+const simulateMain = 'test/simulation/main.ts'
 /** For each preset of the simulation, in one step. */
 const simulateSeconds = 20
+/** The same for the check. A time would make the seeds depend on the machine. */
+const simulateSeeds = 10
+
+/** Each seed that the search has found, as the flags of `npm run simulate`. Add it in the commit that fixes its fault. */
+const foundSeeds: readonly string[] = []
 
 const allFiles = testFilesMatching(['**/*'])
 const longFiles = testFilesOf(tiers.long)
 const filesWith = (pattern: RegExp) => allFiles.filter((path) => pattern.test(readFileSync(join(root, path), 'utf8')))
 const seededFiles = filesWith(/\/support\/seeds\.ts'/)
-const propertyFiles = filesWith(/from 'fast-check'/).filter((path) => ![...seededFiles, ...longFiles].includes(path))
+const fastCheckFiles = filesWith(/from 'fast-check'/)
+const propertyFiles = fastCheckFiles.filter((path) => ![...seededFiles, ...longFiles].includes(path))
 
 /** Files that show a feature on data threads. The gate runs a few others in this way. */
 const threadedFiles = testFilesMatching([
@@ -41,22 +51,41 @@ export function requiredSteps(): Step[] {
 
 /** The steps that search for new bugs. */
 export function explorations(): Step[] {
-  const main = 'test/simulation/main.ts'
-  const presets = execFileSync(process.execPath, [main, '--list-presets'], { cwd: root, encoding: 'utf8' })
-  const simulations = presets
-    .replace(/\n$/, '')
+  return [...simulations(`--seeds 1000000 --seconds ${simulateSeconds}`), ...series()]
+}
+
+/** Every long test, and the first seeds of every simulation. */
+export function checkSteps(): Step[] {
+  const found = foundSeeds.map((flags) => simulateStep(flags, () => '--seeds 1'))
+  return [...requiredSteps(), ...simulations(`--seeds ${simulateSeeds}`), ...found, ...series()]
+}
+
+/** Every step whose result depends on its seed. */
+export function searchSteps(): Step[] {
+  const hasSeeds = (path: string) => seededFiles.includes(path) || fastCheckFiles.includes(path)
+  return [...explorations(), ...longFiles.filter(hasSeeds).map((path) => testStep(path, [path]))]
+}
+
+function simulations(length: string): Step[] {
+  const presets = execFileSync(process.execPath, [simulateMain, '--list-presets'], { cwd: root, encoding: 'utf8' })
+  return presets
+    .trimEnd()
     .split('\n')
-    .map((flags) => ({
-      name: `simulate ${flags}`.trim(),
-      command: (seed: number) => {
-        const series = `--from ${seed} --seeds 1000000 --seconds ${simulateSeconds}`
-        return [process.execPath, main, ...`${flags} ${series}`.trim().split(' ')]
-      },
-      replay: (seed: number, output: string) =>
-        /^Replay it: (.*)$/m.exec(output)?.[1] ?? `npm run simulate -- ${flags} --from ${seed}`,
-    }))
-  const series = seededFiles.filter((path) => !longFiles.includes(path)).map((path) => testStep(path, [path]))
-  return [...simulations, ...series, testStep('fast-check', ['--tags-filter=!long', ...propertyFiles])]
+    .map((flags) => simulateStep(flags, (seed) => `--from ${seed} ${length}`))
+}
+
+function series(): Step[] {
+  const steps = seededFiles.filter((path) => !longFiles.includes(path)).map((path) => testStep(path, [path]))
+  return [...steps, testStep('fast-check', ['--tags-filter=!long', ...propertyFiles])]
+}
+
+function simulateStep(flags: string, seedFlags: (seed: number) => string): Step {
+  return {
+    name: `simulate ${flags}`,
+    command: (seed) => [process.execPath, simulateMain, ...`${flags} ${seedFlags(seed)}`.split(' ')],
+    replay: (seed, output) =>
+      /^Replay it: (.*)$/m.exec(output)?.[1] ?? `npm run simulate -- ${flags} ${seedFlags(seed)}`,
+  }
 }
 
 function testStep(name: string, args: readonly string[]): Step {
