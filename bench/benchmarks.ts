@@ -50,6 +50,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     runs: () => [5, 3],
     load: () => import('./jobs/index.ts'),
   },
+  instructions: {
+    summary: 'the instructions, allocated bytes and promises for one message, which a busy machine does not change',
+    flags: 'rows against quick',
+    load: () => import('./instructions/index.ts'),
+  },
   'kept-records': {
     summary: 'memory while the states of jobs expire as fast as they come, and the load of a million results',
     flags: 'rows seconds',

@@ -11,7 +11,10 @@ const options = [
     '--rows <TEXT>',
     "only cases with one of these texts in their names, as in 'keyed|TLS' (partitions: 1000, 10000 or 30000)",
   ),
-  new Option('--columns <TEXT>', 'only these of defaults, neither, both and floor, or for jobs the sides with such a name; | goes between them'),
+  new Option(
+    '--columns <TEXT>',
+    'only these of defaults, neither, both and floor, or for jobs the sides with such a name; | goes between them',
+  ),
   new Option('--systems <TEXT>', "only systems with TEXT in their names, such as 'rookery' or 'kafka-kraft'"),
   whole('--runs <N>', 'of each case, or pairs with --against', maxRuns),
   seconds('--seconds <N>', 'the length of a run'),
@@ -43,7 +46,7 @@ const options = [
   new Option('--peers-only', 'the peer without this checkout'),
   new Option('--kafka-jars <DIR>', 'in place of those of scripts/kafka-jars.sh'),
   new Option('--compare', 'required by failover'),
-  new Option('--quick', 'one SIGKILL of the controller for each system'),
+  new Option('--quick', 'for failover, one SIGKILL of the controller for each system; for instructions, no valgrind'),
   whole('--lanes <N>', 'all systems at the same time, with N clusters each; for cases that mostly wait', 16),
   new Option('--profile <DIR>', 'leave CPU profiles of the brokers in DIR'),
   new Option(
@@ -96,7 +99,7 @@ function checkCombination(name: string, given: readonly string[]): void {
     resume: 'save',
   }
   const excludes: Readonly<Record<string, readonly string[]>> = {
-    quick: ['rows', 'runs', 'save'],
+    quick: name === 'failover' ? ['rows', 'runs', 'save'] : [],
     save: ['set'],
     against:
       name === 'applications'

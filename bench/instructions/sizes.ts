@@ -1,0 +1,2 @@
+export const warmUpMessages = 1000
+export const countedMessages = 500
