@@ -1,4 +1,5 @@
 /** Holds, states and limits on secured nodes, through restarts and copies, and in clusters whose level is too low. */
+import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { listFeatures } from '../../../src/client/engine/index.ts'
@@ -78,6 +79,14 @@ test('holds, states and limits survive a restart, and a backup with its restore'
   expect(await run(restored, `restore --from ${backup}`)).toMatch(/may hold its id.*queue.forget/)
   await run(restored, 'configs alter topic jobs.scheduled --delete schedule.paused')
   await expectFilled(restored)
+})
+
+test('the stored format of schedule.version 2 opens', async () => {
+  await using folder = await temporaryFolder()
+  // `fill` wrote it, at this time.
+  await cp(join(import.meta.dirname, '../../fixtures/job-ids-2'), folder.path, { recursive: true })
+  await using broker = await startBroker({ storage: folder.path, clock: { startAt: Date.UTC(2027, 0, 4) } })
+  await expectFilled(broker)
 })
 
 test('holds, states and limits survive a move by mirror', async () => {
