@@ -25,6 +25,7 @@ import { type Delivery, type DeliveryContext, deliveryOf } from './delivery.ts'
 import { DeliveryError } from './delivery-error.ts'
 import type { DeliveryProducer } from './delivery-producer.ts'
 import { type Hold, readHolds } from './holds.ts'
+import { idOf, type RecordId } from './id-table.ts'
 import type { DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import type { Contents, ScheduleLog } from './schedule-log.ts'
@@ -53,7 +54,7 @@ const contentReasons: ReadonlySet<string | undefined> = new Set([
 export class DeliveryRound {
   readonly #parts: RoundParts
   /** For each unique job. */
-  readonly #holds = new Map<DueRecord, Hold>()
+  readonly #holds = new Map<DueRecord, Hold & { readonly replaces?: true }>()
 
   constructor(parts: RoundParts) {
     this.#parts = parts
@@ -98,14 +99,34 @@ export class DeliveryRound {
   async #withHolds(planned: readonly Delivery[]): Promise<readonly Delivery[]> {
     const unique = planned.filter(({ job }) => job?.isUnique)
     if (unique.length === 0) return planned
-    const ids = unique.map(({ successor }) => successor.key!)
-    for (const [index, hold] of (await readHolds(ids, this.#parts)).entries()) {
-      const { due } = unique[index]!
-      if (hold instanceof CorruptBatchError) this.#parts.onRefused(due, `Its hold cannot be read: ${hold.message}`)
-      else this.#holds.set(due, hold)
+    const holds = await readHolds(
+      unique.map(({ job }) => job!.id),
+      this.#parts,
+    )
+    const holdIds = new Set<RecordId>()
+    for (const [index, hold] of holds.entries()) {
+      const delivery = unique[index]!
+      if (hold instanceof CorruptBatchError) {
+        this.#parts.onRefused(delivery.due, `Its hold cannot be read: ${hold.message}`)
+      } else if (holdIds.has(hold.recordIds[0])) {
+        // An id has two keys. Its second job must see the hold that the first may take.
+        this.#parts.pending.setAside(delivery.due, 'unsettled')
+      } else {
+        holdIds.add(hold.recordIds[0])
+        const replaces = this.#replacesDelayed(delivery)
+        this.#holds.set(
+          delivery.due,
+          replaces ? { ...hold, replaces, recordIds: [...hold.recordIds, idOf(delivery.job!.id)] } : hold,
+        )
+      }
     }
     const isReady = ({ due, job }: Delivery) => !job?.isUnique || (this.#holds.has(due) && this.#keepIfSettled(due))
     return await this.#parts.log.atLogEnd(() => planned.filter(isReady))
+  }
+
+  /** True for a job under an `immediateKey` that was added after the pending job with its id. */
+  #replacesDelayed({ due, job }: Delivery): boolean {
+    return (this.#parts.pending.find(job!.id)?.offset ?? due.offset) < due.offset
   }
 
   #withoutDuplicates(deliveries: readonly Delivery[]): readonly Delivery[] {
@@ -157,11 +178,14 @@ export class DeliveryRound {
 
   /** Checks the ids and appends their successors in one turn, so that no replacement or cancellation is overwritten. */
   async #claim(planned: readonly Delivery[], producer: ProducerRef): Promise<readonly Delivery[]> {
-    const { log, config, isWanted } = this.#parts
+    const { log, config, isWanted, nowMs } = this.#parts
     if (!isWanted()) return []
     const claimed = planned.filter(({ due }) => this.#keepIfSettled(due))
     const records = claimed.map(({ successor }) => successor)
-    for (const { job } of this.#withoutDuplicates(claimed)) if (job !== undefined) records.push(...job.kept)
+    for (const { due, job } of this.#withoutDuplicates(claimed)) {
+      if (job !== undefined) records.push(...job.kept)
+      if (this.#holds.get(due)?.replaces) records.push({ timestamp: nowMs, key: job!.id, value: null })
+    }
     await log.append(inBatches(records, sizeOf, config.maxMessageBytes), producer)
     return claimed
   }

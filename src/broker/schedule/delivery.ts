@@ -1,5 +1,5 @@
 import { partitionOfKey } from '../../client/engine/index.ts'
-import { jobHeaders, scheduleHeaders } from '../../foundation/base/index.ts'
+import { jobHeaders, jobIdOfKey, scheduleHeaders } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
 import type { Repeats } from '../../foundation/cron/index.ts'
 import {
@@ -26,7 +26,7 @@ export interface Delivery {
   /** For the schedule topic: a tombstone, or the next occurrence. */
   readonly successor: RecordInput
   /** Set for a unique or tracked job, with the kept records that it gets unless it is a duplicate. */
-  readonly job: { readonly isUnique: boolean; readonly kept: readonly RecordInput[] } | undefined
+  readonly job: { readonly id: Buffer; readonly isUnique: boolean; readonly kept: readonly RecordInput[] } | undefined
 }
 
 export interface DeliveryContext {
@@ -40,35 +40,44 @@ export interface DeliveryContext {
 /** Returns the reason if the record cannot be delivered with the present settings. */
 export function deliveryOf(due: DueRecord, content: RecordContent, context: DeliveryContext): Delivery | string {
   const { target, config, nowMs } = context
-  const key = deliveryKeyOf(content.headers)
-  if (key === null && target.config.cleanupPolicy.compact) {
-    return `The target ${target.topic} is compacted, so a record needs the header ${scheduleHeaders.key}`
-  }
+  const bare = bareRecordOf(content, nowMs)
+  const fault = targetFaultOf(bare, target)
+  if (fault !== undefined) return fault
+  const { key } = bare
   const nextMs = nextOccurrenceMs(content, context)
-  const bare = {
-    timestamp: nowMs,
-    key,
-    value: content.value,
-    headers: withoutHeaders(content.headers, scheduleHeaderNames),
-  }
   const terms = termsOf(content.headers)
   const headers = withJobTimes(bare.headers, due.dueMs, nextMs)
   const dated = { ...bare, headers: terms === undefined ? headers : withQueuedAt(headers, nowMs) }
   const record = fits(dated, target.config) ? dated : bare
-  if (!fits(record, target.config)) {
-    return `The record is larger than max.message.bytes=${target.config.maxMessageBytes} of the target ${target.topic}`
-  }
   const successor = successorOf(content, nextMs, nowMs)
   if (!fits(successor, config)) {
     return `The next occurrence is larger than max.message.bytes=${config.maxMessageBytes} of the schedule topic`
   }
   const { writable, partitionCount } = target
   const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
-  const job = terms && { isUnique: terms.unique !== undefined, kept: keptRecordsOf(content.key!, terms, nowMs) }
+  const id = jobIdOfKey(content.key!)
+  const job = terms && { id, isUnique: terms.unique !== undefined, kept: keptRecordsOf(id, terms, nowMs) }
   if (job?.kept.some((kept) => !fits(kept, config))) {
     return `The job's id is too long for max.message.bytes=${config.maxMessageBytes} of the schedule topic`
   }
   return { due, partition, record, successor, job }
+}
+
+/** The record for the target, without the times that a job gets. */
+export function bareRecordOf({ value, headers }: RecordContent, nowMs: number) {
+  return { timestamp: nowMs, key: deliveryKeyOf(headers), value, headers: withoutHeaders(headers, scheduleHeaderNames) }
+}
+
+/** The reason why the target's settings refuse a record, if they do. */
+export function targetFaultOf(
+  bare: RecordInput,
+  { topic, config }: Pick<Target, 'topic' | 'config'>,
+): string | undefined {
+  if (bare.key === null && config.cleanupPolicy.compact) {
+    return `The target ${topic} is compacted, so a record needs the header ${scheduleHeaders.key}`
+  }
+  if (fits(bare, config)) return undefined
+  return `The record is larger than max.message.bytes=${config.maxMessageBytes} of the target ${topic}`
 }
 
 /** The next occurrence counts from now, so a repeat that was missed several times is delivered once. */

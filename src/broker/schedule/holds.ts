@@ -29,7 +29,7 @@ import type { ScheduleLog } from './schedule-log.ts'
 export interface Hold {
   readonly isHeld: boolean
   /** The kept records that decide it. `isHeld` counts only while none of them has a later record. */
-  readonly recordIds: readonly RecordId[]
+  readonly recordIds: readonly [hold: RecordId, ...others: RecordId[]]
 }
 
 interface HoldParts {
@@ -39,7 +39,7 @@ interface HoldParts {
   readonly nowMs: number
 }
 
-/** The kept records that the delivery of a job writes. `id` is its key. */
+/** The kept records that the delivery of a job writes. */
 export function keptRecordsOf(id: Buffer, { token, unique, track }: JobTerms, nowMs: number): RecordInput[] {
   const value = Buffer.from(JSON.stringify({ token, queuedAtMs: nowMs, group: track?.group } satisfies QueuedJob))
   const recordOf = (kind: KeptKind, forMs: number): RecordInput => ({

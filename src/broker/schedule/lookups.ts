@@ -5,9 +5,14 @@
  * it. Waiting for the settled offset to pass all of those would stop every lookup behind one client's open transaction. So a
  * lookup is also answered if none of its own keys has a later record. Otherwise it is parked, and the scheduler goes on.
  */
-import { deferred, jobHeaders, keptKey, type Offset } from '../../foundation/base/index.ts'
+import { deferred, immediateKey, jobHeaders, keptKey, type Offset } from '../../foundation/base/index.ts'
 import { type Pacer, type Timers, within } from '../../foundation/platform/index.ts'
-import { CorruptBatchError, type FoundJobs, type JobLookups } from '../../foundation/protocol/index.ts'
+import {
+  CorruptBatchError,
+  type FoundJobs,
+  type JobLookups,
+  type RecordContent,
+} from '../../foundation/protocol/index.ts'
 import { headerText } from './due-time.ts'
 import { idOf, type RecordId } from './id-table.ts'
 import type { AsideReason, IndexedRecord, PendingRecords } from './pending-records.ts'
@@ -29,7 +34,8 @@ interface LookupParts {
 }
 
 interface Lookup {
-  readonly key: Buffer | undefined
+  /** None, or the id and its `immediateKey`. */
+  readonly pendingKeys: readonly Buffer[]
   readonly keptKeys: readonly Buffer[]
   readonly recordIds: readonly RecordId[]
   found: Found | undefined
@@ -48,7 +54,7 @@ interface Parked {
 /** A lookup with the places of its records. */
 interface Located {
   readonly lookup: Lookup
-  readonly pending: IndexedRecord | undefined
+  readonly pending: readonly (IndexedRecord | undefined)[]
   readonly kept: readonly (IndexedRecord | undefined)[]
 }
 
@@ -56,7 +62,7 @@ interface Located {
 const maxParkMs = 500
 const maxRequestBytes = 4 * 1024 * 1024
 const maxTermsLength = 32_767 / 3
-const unanswered: Found = { isAnswered: false, nowMs: 0, pending: null, kept: [] }
+const unanswered: Found = { isAnswered: false, nowMs: 0, pending: [], kept: [] }
 const stuck: ReadonlySet<AsideReason | undefined> = new Set(['unavailable', 'refused', 'invalid'])
 
 export class Lookups {
@@ -74,9 +80,9 @@ export class Lookups {
   /** The caller must see to it that `answer` runs. */
   async ask(asked: JobLookups['lookups'], endOffset: Offset): Promise<Found[]> {
     const lookups = asked.map(({ id, keptNames }): Lookup => {
-      const key = id === null ? undefined : Buffer.from(id)
+      const pendingKeys = id === null ? [] : [Buffer.from(id), immediateKey(id)]
       const keptKeys = keptNames.map(keptKey)
-      return { key, keptKeys, recordIds: [...(key ? [key] : []), ...keptKeys].map(idOf), found: undefined }
+      return { pendingKeys, keptKeys, recordIds: [...pendingKeys, ...keptKeys].map(idOf), found: undefined }
     })
     const ended = deferred<void>()
     const parked = { lookups, endOffset, leftBytes: maxRequestBytes, end: () => ended.resolve() }
@@ -131,32 +137,36 @@ function locate(lookup: Lookup, { pending, kept, trustedMs }: LookupParts): Loca
   const unlessExpired = (record: IndexedRecord | undefined) => (record && record.dueMs > trustedMs ? record : undefined)
   return {
     lookup,
-    pending: lookup.key && pending.find(lookup.key),
+    pending: lookup.pendingKeys.map((key) => pending.find(key)),
     kept: lookup.keptKeys.map((key) => unlessExpired(kept.find(key))),
   }
 }
 
 function recordsOf({ pending, kept }: Located): IndexedRecord[] {
-  return [pending, ...kept].filter((record) => record !== undefined)
+  return [...pending, ...kept].filter((record) => record !== undefined)
 }
 
 /** Undefined if a record is in a damaged batch. To leave it out would say that it does not exist. */
 function foundOf(located: Located, contents: Contents, parts: LookupParts): Found | undefined {
-  const kept: Found['kept'][number][] = []
-  for (const [index, record] of located.kept.entries()) {
-    const content = record && contents.get(record.offset)
-    if (content instanceof CorruptBatchError) return undefined
-    if (content !== undefined) kept.push({ index, untilMs: Math.floor(record!.dueMs), value: content.value! })
-  }
-  const content = located.pending && contents.get(located.pending.offset)
-  if (content instanceof CorruptBatchError) return undefined
-  const nowMs = Math.floor(parts.trustedMs)
-  if (content === undefined) return { isAnswered: true, nowMs, pending: null, kept }
-  const { dueMs, asideFor } = located.pending!
-  const pending = {
-    dueMs: asideFor === 'invalid' ? -1 : Math.floor(dueMs),
-    isOnItsWay: parts.isDelivering && dueMs <= parts.nowMs && !stuck.has(asideFor),
-    terms: headerText(content.headers, jobHeaders.terms)?.slice(0, maxTermsLength) ?? null,
-  }
-  return { isAnswered: true, nowMs, pending, kept }
+  if (recordsOf(located).some(({ offset }) => contents.get(offset) instanceof CorruptBatchError)) return undefined
+  const read = (records: Located['kept']) =>
+    records.flatMap((record, index) => {
+      const content = record && (contents.get(record.offset) as RecordContent | undefined)
+      return content === undefined ? [] : { ...record!, index, content }
+    })
+  const pending = read(located.pending)
+    .sort((left, right) => left.offset - right.offset)
+    .map(({ index, dueMs, asideFor, content }) => ({
+      isImmediate: index === 1,
+      dueMs: asideFor === 'invalid' ? -1 : Math.floor(dueMs),
+      isOnItsWay: parts.isDelivering && dueMs <= parts.nowMs && !stuck.has(asideFor),
+      isRefused: asideFor === 'refused',
+      terms: headerText(content.headers, jobHeaders.terms)?.slice(0, maxTermsLength) ?? null,
+    }))
+  const kept = read(located.kept).map(({ index, dueMs, content }) => ({
+    index,
+    untilMs: Math.floor(dueMs),
+    value: content.value!,
+  }))
+  return { isAnswered: true, nowMs: Math.floor(parts.trustedMs), pending, kept }
 }

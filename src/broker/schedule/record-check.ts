@@ -1,11 +1,13 @@
-import { jobHeaders, scheduleHeaders } from '../../foundation/base/index.ts'
+import { jobHeaders, ownKeyByte, scheduleHeaders } from '../../foundation/base/index.ts'
 import { ambiguityOf, type Repeats } from '../../foundation/cron/index.ts'
 import type { HeapBudget, HeapClient, Pacer } from '../../foundation/platform/index.ts'
 import type { KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
+import { bareRecordOf, targetFaultOf } from './delivery.ts'
 import { dueTimeOf, expiryOf, headerText, termsOf } from './due-time.ts'
 import { idOf } from './id-table.ts'
 import { pendingRecordBytes } from './pending-records.ts'
+import type { Target } from './target.ts'
 
 /** The pending ids and the kept records of a partition, for its `schedule.max.pending` and `schedule.max.kept`. */
 export interface Capacity {
@@ -27,6 +29,7 @@ interface CheckOptions {
   readonly client: HeapClient | undefined
   /** Resolves with the reason why the topic can have no kept records, and no unique or tracked jobs, if there is one. */
   readonly keptFault: () => Promise<string | undefined>
+  readonly target: () => Pick<Target, 'topic' | 'config'>
 }
 
 /** What a batch adds to its partition. */
@@ -38,6 +41,8 @@ interface Additions {
   hasKept: boolean
   /** Kept records whose keys the partition does not have. */
   newKeptCount: number
+  /** One of those is not the queue's own. */
+  hasNewForeign: boolean
   /** A job is unique or tracked. */
   hasTerms: boolean
 }
@@ -53,7 +58,14 @@ export async function refusalOfRecords(
 ): Promise<Refused | undefined> {
   const { repeats, pace, capacity } = options
   const recordErrors: { batchIndex: number; message: string }[] = []
-  const added: Additions = { keys: [], furtherCount: 0, hasKept: false, newKeptCount: 0, hasTerms: false }
+  const added: Additions = {
+    keys: [],
+    furtherCount: 0,
+    hasKept: false,
+    newKeptCount: 0,
+    hasNewForeign: false,
+    hasTerms: false,
+  }
   let batchIndex = -1
   for (const record of records) {
     batchIndex++
@@ -65,12 +77,15 @@ export async function refusalOfRecords(
     const expiry = due.ok ? undefined : expiryOf(record)
     const time = expiry ?? due
     const hasTerms = due.ok && headerText(record.headers, jobHeaders.terms) !== undefined
-    const message = time.ok ? (hasTerms ? termsFaultOf(record) : repeatFaultOf(record)) : time.error
+    const message = time.ok ? (hasTerms ? termsFaultOf(record, options) : repeatFaultOf(record)) : time.error
     if (message !== undefined && recordErrors.push({ batchIndex, message }) === maxRecordErrors) break
     added.hasTerms ||= hasTerms
     added.hasKept ||= expiry !== undefined
-    if (expiry !== undefined) added.newKeptCount += Number(!capacity.keeps(key))
-    else if (added.keys.length < maxComparedKeys) added.keys.push(key)
+    if (expiry !== undefined) {
+      if (capacity.keeps(key)) continue
+      added.newKeptCount++
+      added.hasNewForeign ||= key[0] !== ownKeyByte
+    } else if (added.keys.length < maxComparedKeys) added.keys.push(key)
     else if (!capacity.has(key)) added.furtherCount++
   }
   const [first] = recordErrors
@@ -85,22 +100,28 @@ function repeatFaultOf({ headers }: KafkaRecord): string | undefined {
   return expression === undefined ? undefined : ambiguityOf(expression)
 }
 
-function termsFaultOf({ headers }: KafkaRecord): string | undefined {
+/** A plain job that its topic refuses fails at once. So must this one, or its caller would wait for it for ever. */
+function termsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | undefined {
   const name = jobHeaders.terms
-  if (termsOf(headers) === undefined)
+  if (termsOf(record.headers) === undefined)
     return `The header ${name} is invalid; expected one that rookery/queue has written`
-  const isRepeated = headerText(headers, scheduleHeaders.repeat) !== undefined
-  return isRepeated ? `A repeated job cannot be unique or tracked; expected no header ${name}` : undefined
+  if (headerText(record.headers, scheduleHeaders.repeat) !== undefined) {
+    return `A repeated job cannot be unique or tracked; expected no header ${name}`
+  }
+  return targetFaultOf(bareRecordOf(record, record.timestamp), target())
 }
 
-/** The jobs that were accepted must be able to finish, so their workers' records have a higher limit than new jobs. */
-function lackOfKeptRoom({ hasTerms, newKeptCount }: Additions, { keptCount, maxKept }: Capacity): string | undefined {
-  const remedy = `Raise it, or keep ids and states for a shorter time with the option for`
-  if (hasTerms && keptCount >= maxKept) {
-    return `The topic has no room for unique or tracked jobs: it has ${keptCount} kept records, and schedule.max.kept=${maxKept}. ${remedy}`
+/**
+ * A job that was accepted must be able to finish, and adds up to five records after its admission. So the count limits new jobs,
+ * and only the memory budget limits the queue's own records.
+ */
+function lackOfKeptRoom(added: Additions, { keptCount, maxKept }: Capacity): string | undefined {
+  const full = `it has ${keptCount} kept records, and schedule.max.kept=${maxKept}`
+  if (added.hasTerms && keptCount >= maxKept) {
+    return `The topic has no room for unique or tracked jobs: ${full}. Raise it, or keep ids and states for a shorter time with the option for`
   }
-  if (newKeptCount === 0 || keptCount + newKeptCount <= 2 * maxKept) return undefined
-  return `The topic has no room for kept records: it may have twice schedule.max.kept=${maxKept}. ${remedy}`
+  if (!added.hasNewForeign || keptCount + added.newKeptCount <= 2 * maxKept) return undefined
+  return `The topic has no room for kept records: ${full}, of which it may have twice as many. Raise it, or keep them for a shorter time`
 }
 
 function lackOfRoom(

@@ -1,4 +1,4 @@
-import { jobListLimits, scheduleHeaders } from '../../foundation/base/index.ts'
+import { jobIdOfKey, jobListLimits, scheduleHeaders } from '../../foundation/base/index.ts'
 import { CorruptBatchError, type JobSurvey } from '../../foundation/protocol/index.ts'
 import { headerText } from './due-time.ts'
 import type { PendingRecords } from './pending-records.ts'
@@ -33,7 +33,7 @@ export async function surveySchedule(
       listed.push({
         state: 'scheduled',
         offset,
-        id: content.key?.toString('utf8', 0, jobListLimits.idBytes) ?? null,
+        id: content.key && jobIdOfKey(content.key).toString('utf8', 0, jobListLimits.idBytes),
         timestamp: dueMs === undefined ? -1 : Math.floor(dueMs),
         attempts: 0,
         repeat: text(scheduleHeaders.repeat),

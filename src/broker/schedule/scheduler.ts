@@ -149,6 +149,11 @@ export class Scheduler {
     return { maxPending, room, maxKept, keptCount: this.#keptCount, has, keeps: (key) => this.#kept.has(key) }
   }
 
+  get target(): Pick<Target, 'topic' | 'config'> {
+    const { own, target } = this.#settings
+    return { topic: own.schedule?.target ?? '', config: target }
+  }
+
   /** Undefined if the scheduler has not read its log within a second, or cannot. */
   async survey(maxListed: number): Promise<JobSurvey | undefined> {
     const { lastStableOffset } = this.replica

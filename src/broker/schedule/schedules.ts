@@ -61,7 +61,8 @@ export class Schedules {
     records: Iterable<KafkaRecord>,
     client?: HeapClient,
   ): Promise<Refused | undefined> {
-    const capacity = this.#schedulers.get(partitionName(topic, partition))?.capacity ?? unlimited
+    const scheduler = this.#schedulers.get(partitionName(topic, partition))
+    const capacity = scheduler?.capacity ?? unlimited
     this.#pacer.beginStretch()
     return refusalOfRecords(records, {
       repeats: this.#repeats,
@@ -70,6 +71,7 @@ export class Schedules {
       heap: this.#options.heap,
       client,
       keptFault: () => this.#keptFault(topic),
+      target: () => scheduler?.target ?? this.#targetOf(topic),
     })
   }
 
@@ -89,6 +91,12 @@ export class Schedules {
     this.#isStopped = true
     for (const scheduler of this.#schedulers.values()) scheduler.stop()
     this.#schedulers.clear()
+  }
+
+  /** For the moment before a scheduler has started. It parses all settings of both topics. */
+  #targetOf(scheduleTopic: string) {
+    const topic = this.#options.topicConfig(scheduleTopic).schedule?.target ?? ''
+    return { topic, config: this.#options.topicConfig(topic) }
   }
 
   async #keptFault(topic: string): Promise<string | undefined> {

@@ -58,8 +58,8 @@ export class JobIds {
     await forgetId(this.#records, id)
   }
 
-  /** `added` settles when the jobs that were added before this call are stored. */
-  async wait(id: string, { timeoutMs, signal }: WaitOptions, added: Promise<unknown>): Promise<unknown> {
+  /** `earlier` resolves when the calls before this one have ended. */
+  async wait(id: string, { timeoutMs, signal }: WaitOptions, earlier: Promise<unknown>): Promise<unknown> {
     signal?.throwIfAborted()
     const { promise: ended, reject: end } = Promise.withResolvers<never>()
     const abort = () => end(signal!.reason)
@@ -70,7 +70,7 @@ export class JobIds {
     signal?.addEventListener('abort', abort)
     this.#waits.add(end)
     try {
-      return await Promise.race([ended, added.then(() => this.#poll(id, () => this.#waits.has(end)))])
+      return await Promise.race([ended, earlier.then(() => this.#poll(id, () => this.#waits.has(end)))])
     } finally {
       this.#waits.delete(end)
       signal?.removeEventListener('abort', abort)

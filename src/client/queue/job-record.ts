@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import {
+  immediateKey,
   isObject,
   type JobTerms,
   jobHeaders,
@@ -86,10 +87,12 @@ export function jobRecordOf(value: unknown, given: unknown, owner: string, defau
   }
   if (key !== undefined) add(scheduleHeaders.key, key)
   if (terms !== undefined) add(jobHeaders.terms, JSON.stringify(terms))
-  if (delay !== undefined) add(scheduleHeaders.after, `${millisecondsOf('delay', notPast(delay), parseDelay)}`)
-  else if (terms !== undefined && at === undefined) add(scheduleHeaders.after, '0')
+  const unstatedMs = terms !== undefined && at === undefined ? 0 : undefined
+  const delayMs = delay === undefined ? unstatedMs : millisecondsOf('delay', notPast(delay), parseDelay)
+  if (delayMs !== undefined) add(scheduleHeaders.after, `${delayMs}`)
   if (at !== undefined) add(scheduleHeaders.at, new Date(millisecondsOf('at', at, parseTime)).toISOString())
-  return { id, record: { ...record, key: Buffer.from(id) }, isScheduled: true, hasTerms: terms !== undefined }
+  const pendingKey = terms?.unique !== undefined && delayMs === 0 ? immediateKey(id) : Buffer.from(id)
+  return { id, record: { ...record, key: pendingKey }, isScheduled: true, hasTerms: terms !== undefined }
 }
 
 /** Undefined unless the job is unique or tracked. */

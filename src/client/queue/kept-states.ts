@@ -13,6 +13,7 @@ import {
   keptName,
   messageOf,
   parseJobTerms,
+  parseKeptValue,
 } from '../../foundation/base/index.ts'
 import { pause, type Timer } from '../../foundation/platform/index.ts'
 import { backoffMs, type Cluster, type Failure, KeptRecords, keptRecord, type OutgoingRecord } from '../engine/index.ts'
@@ -84,7 +85,7 @@ export class KeptState {
   isCancelled = false
   readonly #shared: Shared
   readonly #store: Store
-  readonly #terms: JobTerms
+  #terms: JobTerms
   readonly #delivery: Delivery
   readonly #running: RunningJob
   readonly #queuedAtMs: number
@@ -117,7 +118,7 @@ export class KeptState {
       return false
     }
     if (ended === 'done') this.#delivery.settle('done')
-    else if (ended === 'cancel') await this.endCancelled()
+    else if (ended === 'cancel') await this.endCancelled(this.#running.job.attempt - 1)
     else if (this.isTracked) this.#watchForCancel()
     return ended === undefined
   }
@@ -130,7 +131,10 @@ export class KeptState {
 
   /** Call before the job is acknowledged. */
   storeDone(result: unknown): Promise<boolean> {
-    return this.#storeEnd('done', this.isTracked ? this.#fieldsOf(result) : {})
+    return this.#storeEnd(
+      'done',
+      this.isTracked ? { ...this.#fieldsOf(result), position: jobName(this.#running.job) } : {},
+    )
   }
 
   storeFailed({ message }: Failure): Promise<boolean> {
@@ -142,9 +146,9 @@ export class KeptState {
     await this.#storePause({ state: 'scheduled', error: failure?.message.slice(0, maxErrorLength) })
   }
 
-  /** Settles a job that was cancelled. */
-  async endCancelled(): Promise<void> {
-    await this.#storePause({ state: 'waiting' })
+  /** Settles a job that was cancelled. `attempt` is the last that has begun. */
+  async endCancelled(attempt = this.#running.job.attempt): Promise<void> {
+    await this.#storePause({ state: 'waiting', attempt })
     this.#delivery.settle('superseded')
   }
 
@@ -165,7 +169,12 @@ export class KeptState {
       kinds.map((kind) => this.#nameOf(kind)),
       offset,
     )
-    return kinds.find((kind) => kept.has(this.#nameOf(kind)))
+    const done = kept.get(this.#nameOf('done'))
+    if (done === undefined) return kept.has(this.#nameOf('cancel')) ? 'cancel' : undefined
+    if (parseKeptValue(done.text).position === jobName(this.#running.job)) return 'done'
+    // Another producer has copied the headers of a job that is done. This record is a job of its own, without a state.
+    this.#terms = { ...this.#terms, track: undefined }
+    return undefined
   }
 
   #watchForCancel(): void {

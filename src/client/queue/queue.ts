@@ -80,20 +80,23 @@ async function open(
   let lastScheduled: Promise<unknown> = Promise.resolve()
   /** The calls under way that the producer does not know of. */
   const calls = new Set<Promise<unknown>>()
+  /** By id: settles when its last `cancel` or `forget` has ended. Each takes several requests, which a later job must not pass. */
+  const changes = new Map<string, Promise<unknown>>()
 
   const closedError = () => new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
   const requireOpen = () => {
     if (closing !== undefined) throw closedError()
   }
   /** The producer keeps the place of a promised record, so a cancellation cannot overtake its job. */
-  const checked = ({ record, hasTerms }: JobRecord) => {
+  const checked = ({ id, record, hasTerms }: JobRecord) => {
     // A cancellation is right even while nothing is delivered.
     if (!record.value) return record
     const check = (hasTerms ? ids.prepare() : undefined) ?? watch.maybeCheck()
-    if (check === undefined) return record
+    const change = changes.get(id)
+    if (check === undefined && change === undefined) return record
     // The caller may change the value's bytes during the check.
     const copy = { ...record, value: Buffer.from(record.value) }
-    return check.then(() => copy)
+    return Promise.all([check, change]).then(() => copy)
   }
   const schedule = (job: JobRecord) => {
     const record = checked(job)
@@ -111,8 +114,8 @@ async function open(
       throw queueErrorOf(error)
     }
   }
-  /** A call by id waits for the jobs that were added before it, also if their `add` was not awaited. */
-  const whenAdded = () => lastScheduled.catch(() => undefined)
+  /** A call by id waits for the calls before it, also if those were not awaited. */
+  const inOrder = (id: string) => Promise.allSettled([lastScheduled, changes.get(id)])
   /** Runs a call that `close` waits for. */
   const call = async <T>(work: () => Promise<T>): Promise<T> => {
     requireOpen()
@@ -128,7 +131,15 @@ async function open(
   }
   const callById = async <T>(id: string, work: () => Promise<T>): Promise<T> => {
     checkId(id)
-    return await call(() => whenAdded().then(work))
+    return await call(() => inOrder(id).then(work))
+  }
+  const changeById = <T>(id: string, work: () => Promise<T>): Promise<T> => {
+    const changing = callById(id, work)
+    const ended: Promise<unknown> = Promise.allSettled([changing]).then(
+      () => changes.get(id) === ended && changes.delete(id),
+    )
+    changes.set(id, ended)
+    return changing
   }
   const setPaused = async (group: string, isPaused: boolean) => {
     checkGroup(group)
@@ -167,7 +178,7 @@ async function open(
       checkId(id)
       await send({ id, record: { timestamp: clock.now(), key: Buffer.from(id), value: null }, isScheduled: true })
     },
-    forget: (id) => callById(id, () => ids.forget(id)),
+    forget: (id) => changeById(id, () => ids.forget(id)),
     pause: (group) => setPaused(group, true),
     resume: (group) => setPaused(group, false),
     async setLimits(group, limits) {
@@ -186,11 +197,11 @@ async function open(
   return {
     ...queue,
     get: (id) => callById(id, () => ids.get(id)),
-    cancel: (id) => callById(id, () => ids.cancel(id)),
+    cancel: (id) => changeById(id, () => ids.cancel(id)),
     async wait(id, options = {}) {
       checkId(id)
       checkWaitOptions(options)
-      return await call(() => ids.wait(id, options, whenAdded()))
+      return await call(() => ids.wait(id, options, inOrder(id)))
     },
   } satisfies TrackedQueue
 }

@@ -59,12 +59,15 @@ export {
 } from './ids.ts'
 export { type IpRange, ipAddressOf, ipRangeOf } from './ip-address.ts'
 export {
+  immediateKey,
   type JobTerms,
+  jobIdOfKey,
   type KeptKind,
   keptKey,
   keptName,
   lookupLimits,
   maxJobIdBytes,
+  ownKeyByte,
   parseJobTerms,
   parseKeptValue,
   parseQueuedJob,

@@ -46,6 +46,8 @@ export const maxJobIdBytes = 2000
 /** The most that one request may look up. */
 export const lookupLimits = { lookups: 1000, namesPerLookup: 16 } as const
 const maxTokenLength = 100
+/** The first byte of the queue's own keys. UTF-8 never contains it, so no job's id is such a key. */
+export const ownKeyByte = 0xff
 
 /** Undefined unless `text` has valid terms. */
 export function parseJobTerms(text: string): JobTerms | undefined {
@@ -89,11 +91,26 @@ export function keptName(kind: KeptKind, subject: string): string {
   return `${kind}:${subject}`
 }
 
-/** The key begins with the byte 0xFF. UTF-8 never contains it, so no job's id is such a key. */
 export function keptKey(name: string): Buffer {
   const key = Buffer.from(` ${name}`)
-  key[0] = 0xff
+  key[0] = ownKeyByte
   return key
+}
+
+/**
+ * The key of a unique job without a delay. Under its plain id it would replace a delayed job, and if it were then dropped as a
+ * duplicate, both would be lost. So it waits beside that job, and replaces it only when it is delivered.
+ */
+export function immediateKey(id: string): Buffer {
+  return keptKey(`now:${id}`)
+}
+
+const immediatePrefix = immediateKey('')
+
+/** The id of the job that is pending under a key. It is the key itself, unless that is an `immediateKey`. */
+export function jobIdOfKey(key: Buffer): Buffer {
+  const isImmediate = key[0] === ownKeyByte && immediatePrefix.equals(key.subarray(0, immediatePrefix.length))
+  return isImmediate ? key.subarray(immediatePrefix.length) : key
 }
 
 function isToken(token: unknown): token is string {

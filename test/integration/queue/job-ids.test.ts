@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { KeptRecords } from '../../../src/client/engine/index.ts'
 import { connect } from '../../../src/client.ts'
 import { type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { openQueue, type TrackedQueue, work } from '../../../src/queue.ts'
@@ -8,6 +9,7 @@ import { aDay, inTime, trackedJobs } from '../../support/groups/tracked-jobs.ts'
 import { callConsole } from '../../support/http/console.ts'
 import { Scraped } from '../../support/http/scraped.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { clientOf } from '../../support/storage/mirrors.ts'
 
 const hourMs = 3_600_000
 const scheduleTopic = (configs: object = {}) => ({
@@ -85,6 +87,46 @@ describe('a unique job', () => {
     await add(3)
     await untilRun(3)
     expect(runs).toEqual(expected)
+  })
+
+  test('takes no delayed job with it when it is dropped, and replaces that job when it is delivered', async () => {
+    const { broker, open, queued } = await setUp()
+    const queue = await open()
+    const add = (value: number, id: string, delay?: string) =>
+      queue.add(value, { id, unique: { for: '1h' }, delay }).then(queued)
+    await add(1, 'held')
+    await add(2, 'held', '2h')
+    await add(3, 'held')
+    expect(await queue.get('held')).toMatchObject({ state: 'scheduled' })
+    await add(4, 'free', '2h')
+    await add(5, 'free')
+    await broker.clock.advance(3 * hourMs)
+    expect(await queued()).toEqual([1, 5, 2])
+  })
+
+  test('runs once if it is due together with a delayed job of its id', async () => {
+    const { broker, openPlain, queued, command } = await setUp({
+      topics: ['jobs', scheduleTopic({ 'schedule.paused': true })],
+    })
+    const queue = await openPlain()
+    await queue.addMany([
+      { value: 1, id: 'a', unique: aDay },
+      { value: 2, id: 'a', unique: aDay, delay: 1 },
+    ])
+    await broker.clock.advance(1)
+    await command('configs alter topic jobs.scheduled --delete schedule.paused')
+    await until(async () => (await queue.counts()).scheduled === 0, 'both jobs are delivered or dropped')
+    expect(await queued()).toEqual([1])
+  })
+
+  test('does not pass a cancel or a forget that was not awaited', async () => {
+    const { broker, open, queued } = await setUp()
+    const queue = await open()
+    await queue.add(1, { id: 'a', unique: aDay })
+    await Promise.all([queue.forget('a'), queue.add(2, { id: 'a', unique: aDay })])
+    await Promise.all([queue.cancel('b'), queue.add(3, { id: 'b', delay: '1h' })])
+    await broker.clock.advance(hourMs)
+    expect(await queued()).toEqual([1, 2, 3])
   })
 
   test('waits for a transaction that may free its id', async () => {
@@ -245,6 +287,44 @@ describe('a tracked job', () => {
     expect([await queue.get(id), runs, errors]).toEqual([{ state: 'cancelled', attempt: 1 }, [1], []])
   })
 
+  test('that is delayed counts for its id while an earlier job runs, and its cancellation frees the id', async () => {
+    const { open, work, untilRun } = await setUp()
+    const queue = await open()
+    const gate = Promise.withResolvers<void>()
+    await work((job) => (job.json() === 1 ? gate.promise : job.json()), { concurrency: 2 })
+    const unique = { ...aDay, until: 'finished' } as const
+    await queue.add(1, { id: 'a', unique })
+    await untilRun(1)
+    await queue.add(2, { id: 'a', unique, delay: '1h' })
+    expect(await queue.get('a')).toEqual({ state: 'scheduled', attempt: 0 })
+    gate.resolve()
+
+    await queue.wait((await queue.add(3, { id: 'b', unique: aDay })).id)
+    await queue.add(4, { id: 'b', unique: aDay, delay: '25h' })
+    expect(await queue.cancel('b')).toBe('cancelled')
+    expect(await queue.wait((await queue.add(5, { id: 'b', unique: aDay })).id)).toBe(5)
+  })
+
+  test('does not hide a record to which another producer has copied its headers', async () => {
+    const { broker, open, work, untilRun } = await setUp()
+    const queue = await open()
+    await using kafka = await connect({ bootstrapServers: broker.brokers })
+    await work(async (job) => {
+      if (job.json() === 1) await kafka.send('jobs', { value: 2, headers: job.headers })
+      return job.json()
+    })
+    const { id } = await queue.add(1)
+    await untilRun(2)
+    await broker.waitForQueue('workers', 'jobs', inTime)
+    expect(await queue.get(id)).toMatchObject({ result: 1 })
+  })
+
+  test('is looked up at once after a write to a schedule topic that is gone', async () => {
+    const { broker } = await setUp({ topics: ['jobs', scheduleTopic()] })
+    const records = new KeptRecords(await clientOf(broker), 'jobs', { creates: false })
+    expect(await records.lookUp('a', [], 1000)).toMatchObject({ pending: [] })
+  })
+
   test('is tracked only in its group', async () => {
     const { open, work, untilRun } = await setUp()
     const queue = await open()
@@ -382,17 +462,35 @@ describe('an error names the cause and the remedy', () => {
       topics: ['jobs', scheduleTopic({ 'schedule.max.kept': 2 })],
     })
     const [queue, plain] = [await open(), await openPlain()]
-    await queue.add(1, { id: 'a', unique: aDay })
+    const ids = ['a', 'b', 'c']
+    await queue.addMany(ids.map((id) => ({ value: id, id, unique: { ...aDay, until: 'finished' }, delay: 1 })))
+    await broker.clock.advance(1)
     await queued()
     const [refused, accepted] = await Promise.allSettled([queue.add(2), plain.add(3, { delay: 0 })])
     expect([refused, accepted]).toMatchObject([
       { reason: { code: 'POLICY_VIOLATION', message: expect.stringMatching(/schedule.max.kept=2. Raise it, or/) } },
       { status: 'fulfilled' },
     ])
+    const foreign = broker.produce('jobs.scheduled', { key: 'k', value: '', headers: { 'keep-for': '1h' } })
+    await expect(foreign).rejects.toThrow('no room for kept records')
     await work()
-    expect(await queue.wait('a', inTime)).toBe(1)
+    expect(await Promise.all(ids.map((id) => queue.wait(id, inTime)))).toEqual(ids)
     await broker.clock.advance(25 * hourMs)
     expect(await queue.wait((await queue.add(4)).id, inTime)).toBe(4)
+  })
+
+  test("for a job that the queue's topic refuses, at once or when it is due", async () => {
+    const { broker, open, command } = await setUp({
+      topics: [{ name: 'jobs', configs: { 'max.message.bytes': 10_000 } }],
+    })
+    const queue = await open()
+    await expect(queue.add('x'.repeat(10_000))).rejects.toThrow(
+      'larger than max.message.bytes=10000 of the target jobs',
+    )
+    const { id } = await queue.add('x'.repeat(5000), { delay: '1h' })
+    await command('configs alter topic jobs --set max.message.bytes=2000')
+    await broker.clock.advance(hourMs)
+    expect(await queue.get(id)).toMatchObject({ state: 'waiting', error: expect.stringContaining('refuses the job') })
   })
 
   test('for a schedule topic with several partitions, in the client and in the broker', async () => {

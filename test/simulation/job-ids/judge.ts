@@ -19,6 +19,7 @@ export interface AddedJob extends Call {
   /** The job's value and its result have this number. */
   readonly serial: number
   readonly kind: Kind
+  readonly delayMs: number
   /** From this time on the job is known to have left the schedule topic. */
   leftMs: number
   /** Set if it is among the committed records of the queue. */
@@ -71,12 +72,19 @@ function judgeDrops(history: IdHistory, fail: Fail): void {
   const { jobs, cancels, unique } = history
   for (const job of jobs) {
     if (job.queuedMs !== undefined || job.endMs === Number.POSITIVE_INFINITY) continue
-    const isReplaced = jobs.some((other) => other.serial > job.serial && other.startMs <= job.leftMs)
+    // A unique job without a delay replaces a delayed one only if it is not dropped itself. A failed `add` may arrive late.
+    const replaces = (other: AddedJob) => {
+      const isLater = other.serial > job.serial || (other !== job && other.endMs >= job.startMs)
+      const takesKey = other.serial > job.serial && other.delayMs > 0 === job.delayMs > 0
+      return isLater && other.startMs <= job.leftMs && (takesKey || other.queuedMs !== undefined)
+    }
+    const isReplaced = jobs.some(replaces)
+    const dueMs = job.startMs + job.delayMs
     const isCancelled = cancels.some((call) => overlaps(call, job.startMs, job.leftMs))
     const mayHold = (holder: AddedJob) =>
       holder.queuedMs! <= job.leftMs &&
-      holder.queuedMs! + unique!.for + maxRoundMs * Number(holder.leftMs > job.startMs) > job.startMs &&
-      freedMs(history, holder) > job.startMs
+      holder.queuedMs! + unique!.for + maxRoundMs * Number(holder.leftMs > job.startMs) > dueMs &&
+      freedMs(history, holder) > dueMs
     if (isReplaced || isCancelled || (unique !== undefined && queuedOf(history).some(mayHold))) continue
     fail('no job is dropped unless its id was held', `job ${job.serial} was accepted, and never reached the queue`)
   }

@@ -77,7 +77,7 @@ export class Script {
     const { id, unique, forgets, trackMs } = this.history
     for (let count = 0; count < 4; count++) {
       const add = () =>
-        this.#add(this.#pick(['quick', 'slow', 'flaky'] as const), { unique, delay: this.#pick([0, 0, 0, 300]) })
+        this.#add(this.#pick(['quick', 'slow', 'flaky'] as const), { unique, delay: this.#pick([0, 0, 0, 300, 1500]) })
       await Promise.all(this.#chance(0.3) ? [add(), add()] : [add()])
       if (this.#chance(0.8)) await this.#waitUntilLeft()
       await this.#pause(this.#pick([1, 1, 100, 1500, 4000]))
@@ -89,12 +89,13 @@ export class Script {
     }
   }
 
-  async #add(kind: Kind, options: AddOptions): Promise<AddedJob> {
+  async #add(kind: Kind, options: AddOptions & { delay: number }): Promise<AddedJob> {
     const { id, jobs, trackMs } = this.history
     const never = Number.POSITIVE_INFINITY
     const job: AddedJob = {
       serial: this.#stage.jobs.length,
       kind,
+      delayMs: options.delay,
       startMs: this.#nowMs,
       endMs: never,
       leftMs: never,
@@ -114,7 +115,7 @@ export class Script {
     const stored = jobs.filter(({ endMs }) => endMs < Number.POSITIVE_INFINITY)
     for (let tries = 0; tries < 20; tries++) {
       const found = await this.#application.records.lookUp(id, []).catch(unlessFault)
-      if (found?.pending !== null) await sleep(this.#stage.platform.timers, 10 * 1.3 ** tries)
+      if (found?.pending.length !== 0) await sleep(this.#stage.platform.timers, 10 * 1.3 ** tries)
       else {
         for (const job of stored) job.leftMs = Math.min(job.leftMs, this.#nowMs)
         return

@@ -1,13 +1,14 @@
 /**
  * Finds a job by its id, cancels it, or frees its id. `foundation/base/job-terms.ts` lists the kept records.
  *
- * An id can have two jobs at once: one that has reached the queue, and a later one that is still pending in the schedule topic.
- * The later one counts, unless it is a duplicate that is going to be dropped.
+ * An id can have several jobs at once: one that has reached the queue, and later ones that are still pending in the schedule topic.
+ * The latest counts, unless it is a duplicate that is going to be dropped.
  *
  * A cancellation needs no lock. The worker writes `run` and then looks for `cancel`, and `cancelJob` writes `cancel` and then looks
  * for `run`. Both records are in one log, so at least one side sees the other.
  */
 import {
+  immediateKey,
   type JobTerms,
   type KeptKind,
   keptKey,
@@ -62,13 +63,18 @@ export interface FoundJob {
   readonly queued?: TrackedJob
 }
 
+type PendingJob = Omit<Found['pending'][number], 'terms'> & { readonly terms: JobTerms | undefined }
+
 /** What the records with an id in their key say. */
 interface IdRecords extends Pick<Found, 'nowMs' | 'maxJobAgeMs'> {
-  readonly pending: (Omit<NonNullable<Found['pending']>, 'terms'> & { terms: JobTerms | undefined }) | undefined
+  /** The oldest first. */
+  readonly pending: readonly PendingJob[]
   readonly queued: TrackedJob | undefined
-  readonly counts: 'pending' | 'withdrawn' | 'queued'
+  readonly holderToken: string | undefined
+  readonly counts: PendingJob | 'withdrawn' | 'queued'
 }
 
+const refusedText = "The queue's topic refuses the job, so it waits until that changes. The broker's log has the reason"
 const stateKinds = ['run', 'done', 'failed', 'cancel'] as const
 const forgetPauseMs = 5
 /** Added to the longest wait of a job, for the interval of retention, and a broker that was down. */
@@ -77,14 +83,13 @@ const cancelMarginMs = 7 * 86_400_000
 /** Undefined if no job with this id is pending or has a state. */
 export async function findJob(records: KeptRecords, id: string): Promise<FoundJob | undefined> {
   if (Buffer.byteLength(id) > maxJobIdBytes) return undefined
-  const { counts, pending, queued, nowMs } = await readId(records, id)
+  const { counts, queued, nowMs } = await readId(records, id)
   if (counts === 'withdrawn') return { status: { state: 'cancelled', attempt: 0 }, isTracked: true }
-  if (counts === 'pending') {
-    const { dueMs, isOnItsWay, terms } = pending!
-    const state = isOnItsWay || (dueMs >= 0 && dueMs <= nowMs) ? 'waiting' : 'scheduled'
-    return { status: { state, attempt: 0 }, isTracked: terms?.track !== undefined, ...(dueMs >= 0 && { dueMs }) }
-  }
-  return queued && (await followJob(records, id, queued))
+  if (counts === 'queued') return queued && (await followJob(records, id, queued))
+  const { dueMs, isRefused, terms } = counts
+  const state = isDue(counts, nowMs) ? 'waiting' : 'scheduled'
+  const status = { state, attempt: 0, ...(isRefused && { error: refusedText }) } as const
+  return { status, isTracked: terms?.track !== undefined, ...(dueMs >= 0 && { dueMs }) }
 }
 
 /** The present state of a job that has reached the queue, even if a later one has its id. Undefined once that has expired. */
@@ -94,17 +99,20 @@ export async function followJob(records: KeptRecords, id: string, queued: Tracke
   return { status: statusOf(found, queued.token), isTracked: true, queued }
 }
 
-/** Removes the pending job with this id, and cancels the last one that has reached the queue, unless that has ended. */
+/** Removes the pending jobs with this id, and cancels the last one that has reached the queue, unless that has ended. */
 export async function cancelJob(records: KeptRecords, id: string): Promise<CancelOutcome> {
   const removal = { key: Buffer.from(id), value: null }
   if (removal.key.length > maxJobIdBytes) return await records.write([removal]).then(() => 'unknown')
   const before = await readId(records, id)
   const { pending, queued, counts } = before
   // This comes first. A pending duplicate would run once the cancellation below has freed the id.
-  const ofPending = pending && (await withdraw(records, id, before))
+  const ofPending = pending.length === 0 ? 'cancelled' : await withdraw(records, id, before)
   const ofQueued = queued && (await cancelUnlessEnded(records, id, queued, before.maxJobAgeMs))
   if (counts === 'queued' || ofQueued === 'running') return ofQueued ?? 'unknown'
-  return ofPending ?? 'cancelled'
+  // An earlier job that is done may still hold the id.
+  const holder = ofPending === 'cancelled' ? await holderOf(records, id) : undefined
+  if (holder !== undefined && holder.token === before.holderToken) await records.write([freeing(holder)])
+  return ofPending
 }
 
 /**
@@ -118,9 +126,9 @@ export async function noteCancelled(records: KeptRecords, id: string, terms: Job
     // The group has finished the record, so no worker has to find this one.
     const state = queued?.token === token ? [keptRecord(keptName('cancel', token), {}, queued)] : []
     const holder = await holderOf(records, id)
-    const written = [...state, ...(holder?.token === token ? [keptRecord(keptName('free', token), {}, holder)] : [])]
+    const written = [...state, ...(holder?.token === token ? [freeing(holder)] : [])]
     if (written.length > 0) await records.write(written)
-  } else if (track !== undefined && counts !== 'pending' && !(terms.unique && (await holderOf(records, id)))) {
+  } else if (track !== undefined && typeof counts === 'string' && !(terms.unique && (await holderOf(records, id)))) {
     await records.write([withdrawal(id, queued, track.forMs)])
   }
 }
@@ -134,15 +142,14 @@ export async function heldUntilMs(records: KeptRecords, id: string): Promise<num
 export async function forgetId(records: KeptRecords, id: string): Promise<void> {
   if (Buffer.byteLength(id) > maxJobIdBytes) return
   const { platform, awake, timeoutMs } = records.cluster
-  const tokenOnItsWay = async () => {
-    const { pending } = await records.lookUp(id, [])
-    return pending?.isOnItsWay ? parseJobTerms(pending.terms ?? '')?.token : undefined
-  }
+  const tokensOnTheirWay = async () =>
+    pendingIn(await records.lookUp(id, [])).flatMap(({ isOnItsWay, terms }) => (isOnItsWay && terms ? terms.token : []))
   // A job that was added just before this call would take the id just after it.
-  const token = await tokenOnItsWay()
   const deadlineMs = awake.clock.monotonic() + timeoutMs
-  while (token !== undefined && awake.clock.monotonic() < deadlineMs && (await tokenOnItsWay()) === token) {
+  for (let tokens = await tokensOnTheirWay(); tokens.length > 0 && awake.clock.monotonic() < deadlineMs; ) {
     await pause(platform.timers, forgetPauseMs, { keepsAlive: true })
+    const left = await tokensOnTheirWay()
+    tokens = tokens.filter((token) => left.includes(token))
   }
   await records.write([{ key: keptKey(keptName('hold', id)), value: null }])
 }
@@ -150,18 +157,32 @@ export async function forgetId(records: KeptRecords, id: string): Promise<void> 
 async function readId(records: KeptRecords, id: string): Promise<IdRecords> {
   const names = (['job', 'withdrawn', 'hold'] as const).map((kind) => keptName(kind, id))
   const found = await records.lookUp(id, names)
-  const pending =
-    found.pending === null ? undefined : { ...found.pending, terms: parseJobTerms(found.pending.terms ?? '') }
-  const queued = jobIn(found, 'job', id)
-  const known = { nowMs: found.nowMs, maxJobAgeMs: found.maxJobAgeMs, pending, queued }
-  if (pending !== undefined) {
-    const holder = pending.terms?.unique && jobIn(found, 'hold', id)
-    const isDuplicate = holder !== undefined && holder.untilMs > pending.dueMs && !(await isFreed(records, holder))
-    if (!isDuplicate) return { ...known, counts: 'pending' }
+  const { nowMs, maxJobAgeMs } = found
+  const [pending, queued, holder] = [pendingIn(found), jobIn(found, 'job', id), jobIn(found, 'hold', id)]
+  const known = { nowMs, maxJobAgeMs, pending, queued, holderToken: holder?.token }
+  // A hold with `until` may well end before a delayed job is due.
+  const meetsHold = (job: PendingJob) => {
+    const { unique } = job.terms ?? {}
+    return holder && unique && holder.untilMs > job.dueMs && (unique.until === undefined || isDue(job, nowMs))
   }
+  const isHeld = pending.some(meetsHold) && !(await isFreed(records, holder!))
+  const latest = pending.findLast((job) => !(isHeld && meetsHold(job)))
+  if (latest !== undefined) return { ...known, counts: latest }
   const withdrawn = fieldsIn(found, 'withdrawn', id)
   const isLatest = withdrawn !== undefined && (queued === undefined || withdrawn.after === queued.token)
   return { ...known, counts: isLatest ? 'withdrawn' : 'queued' }
+}
+
+function pendingIn({ pending }: Found): PendingJob[] {
+  return pending.map((job) => ({ ...job, terms: parseJobTerms(job.terms ?? '') }))
+}
+
+function isDue({ dueMs, isOnItsWay }: PendingJob, nowMs: number): boolean {
+  return isOnItsWay || (dueMs >= 0 && dueMs <= nowMs)
+}
+
+function freeing(holder: TrackedJob) {
+  return keptRecord(keptName('free', holder.token), {}, holder)
 }
 
 async function holderOf(records: KeptRecords, id: string): Promise<TrackedJob | undefined> {
@@ -178,18 +199,24 @@ async function isFreed(records: KeptRecords, { token }: TrackedJob): Promise<boo
   return (await records.lookUp(null, [keptName('free', token)])).kept.size > 0
 }
 
-/** Removes the pending job. The scheduler may deliver it just before the tombstone arrives. */
+/** Removes the pending jobs, and tells of the one that counts. The scheduler may deliver one just before its tombstone arrives. */
 async function withdraw(records: KeptRecords, id: string, before: IdRecords): Promise<CancelOutcome> {
-  const { terms, dueMs } = before.pending!
-  const forMs = terms?.track?.forMs
-  const marks = forMs && before.counts === 'pending' ? [withdrawal(id, before.queued, forMs)] : []
-  const offset = await records.write([{ key: Buffer.from(id), value: null }, ...marks])
+  const { pending, counts } = before
+  const markMs = typeof counts === 'string' ? undefined : counts.terms?.track?.forMs
+  const offset = await records.write([
+    ...pending.map(({ isImmediate }) => ({ key: isImmediate ? immediateKey(id) : Buffer.from(id), value: null })),
+    ...(markMs === undefined ? [] : [withdrawal(id, before.queued, markMs)]),
+  ])
   const found = await records.lookUp(null, [keptName('job', id)], offset)
-  if (forMs === undefined) return dueMs < 0 || dueMs > found.nowMs ? 'cancelled' : 'unknown'
   const queued = jobIn(found, 'job', id)
   const isUnchanged = queued === undefined || queued.token === before.queued?.token
-  if (isUnchanged && found.nowMs - before.nowMs < forMs) return 'cancelled'
-  return await cancelQueued(records, id, terms!.token, found.maxJobAgeMs)
+  const outcomeOf = async ({ terms, dueMs }: PendingJob): Promise<CancelOutcome> => {
+    if (terms?.track === undefined) return dueMs < 0 || dueMs > found.nowMs ? 'cancelled' : 'unknown'
+    if (isUnchanged && found.nowMs - before.nowMs < terms.track.forMs) return 'cancelled'
+    return await cancelQueued(records, id, terms.token, found.maxJobAgeMs)
+  }
+  const outcomes = await Promise.all(pending.map(outcomeOf))
+  return outcomes[pending.indexOf(counts as PendingJob)] ?? 'cancelled'
 }
 
 /** Most calls for a job that has ended write nothing. A cancellation is kept for weeks. */
@@ -213,7 +240,7 @@ async function cancelQueued(
   const { state } = statusOf(found, token)
   if (state === 'done' || state === 'failed') return 'ended'
   const holder = jobIn(found, 'hold', id)
-  if (holder?.token === token) await records.write([keptRecord(keptName('free', token), {}, holder)])
+  if (holder?.token === token) await records.write([freeing(holder)])
   return fieldsIn(found, 'run', token)?.state === 'running' ? 'running' : 'cancelled'
 }
 

@@ -83,7 +83,7 @@ export class KeptRecords {
   }
 
   /**
-   * Finds the pending record of `id`, and some kept records. The result reflects every write that was acknowledged before the
+   * Finds the pending jobs with `id`, and some kept records. The result reflects every write that was acknowledged before the
    * call. With `afterOffset` it need only reflect the log up to that write, which is cheaper.
    */
   lookUp(id: string | null, keptNames: readonly string[], afterOffset: Offset = -1): Promise<Found> {
@@ -103,7 +103,14 @@ export class KeptRecords {
       const count = Math.min(this.#questions.length, maxLookupsPerRequest)
       const questions = Array.from({ length: count }, () => this.#questions.popFront()!)
       try {
-        this.#take(questions, await this.cluster.retrying(() => this.#request(questions)))
+        const offsets = questions.map(({ afterOffset }) => afterOffset)
+        let afterOffset = offsets.includes(-1) ? -1 : Math.max(...offsets)
+        // A topic that was created again, or emptied by a test, may never reach that offset. So a retry names none.
+        const ask = () =>
+          this.#request(questions, afterOffset).finally(() => {
+            afterOffset = -1
+          })
+        this.#take(questions, await this.cluster.retrying(ask))
       } catch (error) {
         for (const { answer } of questions) answer.reject(error)
       }
@@ -111,14 +118,13 @@ export class KeptRecords {
     this.#isAsking = false
   }
 
-  async #request(questions: readonly Question[]): Promise<FoundJobs> {
+  async #request(questions: readonly Question[], afterOffset: Offset): Promise<FoundJobs> {
     const { cluster, topic } = this
     await this.#findTopic()
     const leaderId = await cluster.leaderIdOf(topic, 0)
-    const offsets = questions.map(({ afterOffset }) => afterOffset)
     const jobLookups = {
       topicName: topic,
-      afterOffset: offsets.includes(-1) ? -1 : Math.max(...offsets),
+      afterOffset,
       lookups: questions.map(({ id, keptNames }) => ({ id, keptNames })),
     }
     // The broker may hold the request for a moment, and the writes must not wait behind it.

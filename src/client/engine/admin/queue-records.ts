@@ -1,4 +1,10 @@
-import { partitionName, scheduleHeaders, statedDueTime, statedExpiry } from '../../../foundation/base/index.ts'
+import {
+  jobIdOfKey,
+  partitionName,
+  scheduleHeaders,
+  statedDueTime,
+  statedExpiry,
+} from '../../../foundation/base/index.ts'
 import { lastHeader } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
@@ -78,7 +84,7 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
     const due = statedDueTime((header) => headerOf(record, header), record.timestamp)?.due
     pending.set(name, {
       name: `${partitionName(record)}@${record.offset}`,
-      id: record.key.toString(),
+      id: jobIdOfKey(record.key).toString(),
       dueTimestamp: due?.ok ? due.ms : null,
       attempts: 0,
       repeat,

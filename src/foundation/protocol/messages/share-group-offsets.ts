@@ -57,7 +57,7 @@ const jobLookups = struct(
     afterOffset: int64(),
     /** The records of one lookup are read at one instant. */
     lookups: array({
-      /** The id of a pending record, or null. */
+      /** The id of a pending job, or null. */
       id: optionalText,
       /** The keys of kept records, without their first byte. */
       keptNames: arrayOf(string()),
@@ -78,17 +78,18 @@ const foundJobs = struct(
       isAnswered: boolean(),
       /** The leader's time, by which kept records have expired. */
       nowMs: int64(),
-      pending: struct(
-        {
-          /** -1 if the record has no valid time. */
-          dueMs: int64(),
-          /** It is due, and nothing is known that would keep it from its target. */
-          isOnItsWay: boolean(),
-          /** The header `jobHeaders.terms`. */
-          terms: optionalText,
-        },
-        { nullable: true, default: null },
-      ),
+      /** The job with that id, and the one under its `immediateKey`, in the order of the log. */
+      pending: array({
+        isImmediate: boolean(),
+        /** -1 if the record has no valid time. */
+        dueMs: int64(),
+        /** It is due, and nothing is known that would keep it from its target. */
+        isOnItsWay: boolean(),
+        /** The target refuses it. */
+        isRefused: boolean(),
+        /** The header `jobHeaders.terms`. */
+        terms: optionalText,
+      }),
       /** Those that exist. `index` is the place of the name in the request. */
       kept: array({ index: int32(), untilMs: int64(), value: bytes() }),
     }),

@@ -16,6 +16,7 @@ test('full memory, unlike a full heap, refuses new ids, but no replacement or ca
     pace: new Pacer({ clock: time, timers: time }),
     capacity: { ...noneKept, maxPending: 100, room: 99, has: (key: Buffer) => key.toString() === 'pending' },
     keptFault: async () => undefined,
+    target: () => expect.unreachable('only a unique or tracked job is checked against its target'),
     heap,
     client: { principal: 'User:a', address: '10.0.0.1', clientId: null },
   }
