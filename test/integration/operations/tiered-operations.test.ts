@@ -159,7 +159,7 @@ test('the doctor fails for a hole in the store, with the command that ends it', 
   await using broker = await startBroker(options)
   const message = expect.stringContaining('lacks offsets 0 to 0 of orders-0')
   await eventually(() => tieringFindings(broker)).toMatchObject([{ status: 'fail', message }])
-  const [, command] = /rookery (topics delete-records .*)/.exec((await rookery(broker, 'doctor')).stdout)!
+  const [, command] = /rookery (topics delete-records .* --before \d+)/.exec((await rookery(broker, 'doctor')).stdout)!
   await succeeds(broker, `${command} --execute`)
   expect(await valuesOf(broker)).toEqual(['kept'])
 })
