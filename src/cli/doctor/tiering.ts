@@ -63,7 +63,7 @@ function holeFindings(replicas: Replicas): DoctorFinding[] {
     return fail(
       check,
       `${lacks}, so readers wait there`,
-      `Put the objects back, or give up all records before the gap's end: ${command}, which shows its plan until you add --execute`,
+      `Put the objects back, or give up all records before the gap's end. This shows the plan, and --execute carries it out: ${command}`,
     )
   })
 }
