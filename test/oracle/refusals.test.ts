@@ -97,7 +97,7 @@ describeWithPeer('apps', 'a producer that is refused', () => {
 
   test('gets the recorded results from Kafka', long, async () => {
     const results = await run(allCases, {
-      system: kafkaSystem(kafkaJars, () => ['-Xmx384m', '-XX:TieredStopAtLevel=1']),
+      system: kafkaSystem(kafkaJars, () => ['-Xms128m', '-Xmx384m', '-XX:TieredStopAtLevel=1']),
     })
     if (process.env.ROOKERY_RECORD_REFUSALS === '1') {
       const lineOf = ([each, result]: (typeof results)[number]) =>
