@@ -39,9 +39,11 @@ function kafkaResultOf(each: Case) {
 }
 
 /** Leaves out what depends on a race inside the client, with either broker. */
-function steadyTextOf({ client, refusal }: Case, { outcomes, stored }: Result): string {
-  if (refusal !== 'unknown-topic') return textOf({ outcomes, stored })
-  // Each send polls for the topic by itself, and gets its sequences when it has found it.
+function steadyTextOf({ client, refusal, position }: Case, { outcomes, stored }: Result, isKafka = false): string {
+  // Rookery keeps a producer's first batches in order, whichever is retried first.
+  const mayRace = refusal === 'unknown-topic' || (refusal === 'too-few-replicas' && (isKafka || position === 'later'))
+  if (!mayRace) return textOf({ outcomes, stored })
+  // Each send of @platformatic/kafka retries by itself, and takes new sequences if it comes out of turn.
   const names = outcomes.map(([name]) => name)
   const sorted = client === 'platformatic' ? stored.toSorted((a, b) => names.indexOf(a) - names.indexOf(b)) : stored
   const text = textOf({ outcomes, stored: sorted })
@@ -101,12 +103,12 @@ describeWithPeer('apps', 'a producer that is refused', () => {
     })
     if (process.env.ROOKERY_RECORD_REFUSALS === '1') {
       const lineOf = ([each, result]: (typeof results)[number]) =>
-        `${titleOf(each)}: ${steadyTextOf(each, result)} | ${result.refusedMs ?? '-'} ${result.nextMs}\n`
+        `${titleOf(each)}: ${steadyTextOf(each, result, true)} | ${result.refusedMs ?? '-'} ${result.nextMs}\n`
       writeFileSync(resultsFile, results.map(lineOf).sort().join(''))
     }
     // Kafka keeps the order too if the second batch happens to be late.
-    const compared = results.filter(([each, result]) => steadyTextOf(each, result) !== ownTexts[titleOf(each)])
-    expect(compared.map(([each, result]) => `${titleOf(each)}: ${steadyTextOf(each, result)}`)).toEqual(
+    const compared = results.filter(([each, result]) => steadyTextOf(each, result, true) !== ownTexts[titleOf(each)])
+    expect(compared.map(([each, result]) => `${titleOf(each)}: ${steadyTextOf(each, result, true)}`)).toEqual(
       compared.map(([each]) => `${titleOf(each)}: ${kafkaResultOf(each).text}`),
     )
   })
