@@ -298,6 +298,10 @@ test('earlier releases and a broker without the store refuse tiered topics by na
   const [storage, tieredStorage] = [join(folder.path, 'data'), join(folder.path, 'store')]
   await mkdir(tieredStorage)
   {
+    // A new cluster of this release has other features that the earlier one would refuse.
+    await using _first = await BrokerProcess.start({ folder: storage, checkout: await releasedCheckout('after 0.3') })
+  }
+  {
     await using broker = await startBroker({ storage, tieredStorage, topics })
     await fill(broker, 'old', 'older')
     await broker.produce('orders', [{ value: 'new' }])

@@ -69,25 +69,29 @@ function overlaps(call: Call, fromMs: number, toMs: number): boolean {
 }
 
 function judgeDrops(history: IdHistory, fail: Fail): void {
-  const { jobs, cancels, unique } = history
-  for (const job of jobs) {
-    if (job.queuedMs !== undefined || job.endMs === Number.POSITIVE_INFINITY) continue
-    // A unique job without a delay replaces a delayed one only if it is not dropped itself. A failed `add` may arrive late.
-    const replaces = (other: AddedJob) => {
-      const isLater = other.serial > job.serial || (other !== job && other.endMs >= job.startMs)
-      const takesKey = other.serial > job.serial && other.delayMs > 0 === job.delayMs > 0
-      return isLater && other.startMs <= job.leftMs && (takesKey || other.queuedMs !== undefined)
-    }
-    const isReplaced = jobs.some(replaces)
-    const dueMs = job.startMs + job.delayMs
-    const isCancelled = cancels.some((call) => overlaps(call, job.startMs, job.leftMs))
-    const mayHold = (holder: AddedJob) =>
-      holder.queuedMs! <= job.leftMs &&
-      holder.queuedMs! + unique!.for + maxRoundMs * Number(holder.leftMs > job.startMs) > dueMs &&
-      freedMs(history, holder) > dueMs
-    if (isReplaced || isCancelled || (unique !== undefined && queuedOf(history).some(mayHold))) continue
+  for (const job of history.jobs) {
+    if (isAccountedFor(history, job, [])) continue
     fail('no job is dropped unless its id was held', `job ${job.serial} was accepted, and never reached the queue`)
   }
+}
+
+/** `replaced` has the jobs that this one is taken to have replaced. Two concurrent jobs must not excuse each other. */
+function isAccountedFor(history: IdHistory, job: AddedJob, replaced: readonly AddedJob[]): boolean {
+  const { jobs, cancels, unique } = history
+  if (job.queuedMs !== undefined || job.endMs === Number.POSITIVE_INFINITY) return true
+  const dueMs = job.startMs + job.delayMs
+  const mayHold = (holder: AddedJob) =>
+    holder.queuedMs! <= job.leftMs &&
+    holder.queuedMs! + unique!.for + maxRoundMs * Number(holder.leftMs > job.startMs) > dueMs &&
+    freedMs(history, holder) > dueMs
+  if (unique !== undefined && queuedOf(history).some(mayHold)) return true
+  if (cancels.some((call) => overlaps(call, job.startMs, job.leftMs))) return true
+  return jobs.some((other) => {
+    if (other === job || replaced.includes(other) || !overlaps(other, job.startMs, job.leftMs)) return false
+    // A unique job without a delay replaces a delayed one only if it is not dropped itself.
+    const hasSameKey = other.delayMs > 0 === job.delayMs > 0
+    return hasSameKey ? isAccountedFor(history, other, [...replaced, job]) : other.queuedMs !== undefined
+  })
 }
 
 /** From this time on, an application knows that the job no longer holds its id. */
