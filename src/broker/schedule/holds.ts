@@ -11,6 +11,7 @@
  * Dropping a job cannot be undone, so in doubt the job is delivered.
  */
 import {
+  formatTime,
   type JobTerms,
   type KeptKind,
   keptHeaders,
@@ -46,7 +47,7 @@ export function keptRecordsOf(id: Buffer, { token, unique, track }: JobTerms, no
     timestamp: nowMs,
     key: keyOf(kind, id),
     value,
-    headers: [{ key: keptHeaders.until, value: Buffer.from(new Date(nowMs + forMs).toISOString()) }],
+    headers: [{ key: keptHeaders.until, value: Buffer.from(formatTime(nowMs + forMs)) }],
   })
   return [...(unique ? [recordOf('hold', unique.forMs)] : []), ...(track ? [recordOf('job', track.forMs)] : [])]
 }

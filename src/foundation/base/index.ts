@@ -85,6 +85,7 @@ export type { Remote } from './remote.ts'
 export { RepeatedLines } from './repeated-lines.ts'
 export { excessMs, type RateCounters, type RateWindows, SampledRates } from './sampled-rate.ts'
 export {
+  formatTime,
   groupLimitKeys,
   jobHeaders,
   jobListLimits,

@@ -117,11 +117,19 @@ export function parseTime(text: string): ParsedTime {
   return { ok: true, ms: localMs - offsetMs + Math.ceil(Number(fraction.padEnd(9, '0')) / 1e6) }
 }
 
+/** A smaller number is not taken for milliseconds. */
+const minEpochMs = 1e11
+
+/** A time for `parseTime`, as a number where that is allowed, since ISO 8601 takes several times as long to write and to read. */
+export function formatTime(ms: number): string {
+  return ms < minEpochMs ? new Date(ms).toISOString() : `${Math.floor(ms)}`
+}
+
 /** Seconds or a date without dashes would be read as a time in 1970, and so be due at once. */
 function parseEpochMs(digits: string): ParsedTime {
   const ms = Number(digits)
   if (ms > maxTimeMs) return invalid('expected milliseconds since 1970; this number is after the year 9999')
-  if (ms === 0 || ms >= 1e11) return { ok: true, ms }
+  if (ms === 0 || ms >= minEpochMs) return { ok: true, ms }
   const hint = digits.length === 10 ? `; if these are seconds, write ${digits}000` : ` or a time such as ${exampleTime}`
   return invalid(`expected milliseconds since 1970${hint}`)
 }

@@ -2,6 +2,7 @@ import {
   type Deferred,
   Deque,
   deferred,
+  formatTime,
   keptHeaders,
   keptKey,
   type Offset,
@@ -41,7 +42,7 @@ const maxLookupsPerRequest = 200
 export function keptRecord(name: string, value: object, life: { untilMs: number } | { forMs: number }): OutgoingRecord {
   const header =
     'untilMs' in life
-      ? { key: keptHeaders.until, value: Buffer.from(new Date(life.untilMs).toISOString()) }
+      ? { key: keptHeaders.until, value: Buffer.from(formatTime(life.untilMs)) }
       : { key: keptHeaders.duration, value: Buffer.from(`${life.forMs}`) }
   return { key: keptKey(name), value: Buffer.from(JSON.stringify(value)), headers: [header] }
 }

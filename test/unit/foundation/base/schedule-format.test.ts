@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { parseDelay, parseTime } from '../../../../src/foundation/base/index.ts'
+import { formatTime, parseDelay, parseTime } from '../../../../src/foundation/base/index.ts'
 
 const noon = Date.UTC(2027, 0, 31, 12)
 
@@ -57,4 +57,8 @@ describe('parseDelay()', () => {
   test.each(['', '-1s', '5 minutes', '1M', '1.5', '1h30', '36501d'])('refuses %j', (text) => {
     expect(parseDelay(text)).toMatchObject({ ok: false })
   })
+})
+
+test.each([0, 5000, 1e11 - 1, 1e11, noon + 0.5])('parseTime() reads back formatTime(%d)', (ms) => {
+  expect(parseTime(formatTime(ms))).toEqual({ ok: true, ms: Math.floor(ms) })
 })
