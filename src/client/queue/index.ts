@@ -42,8 +42,7 @@
  *
  * It imports no broker code, not even `config`: a worker's process should not pay for a broker.
  */
-export type { ConsumerStatus, PartitionStatus } from '../../foundation/base/index.ts'
-export type { CancelOutcome, JobStatus } from '../engine/index.ts'
+export type { CancelOutcome, ConsumerStatus, JobStatus, PartitionStatus } from '../../foundation/base/index.ts'
 export { QueueError } from './errors.ts'
 export { openQueue } from './queue.ts'
 export type {

@@ -1,7 +1,6 @@
-import { maxTimerMs, severalPartitionsFault } from '../../foundation/base/index.ts'
+import { type CancelOutcome, type JobStatus, maxTimerMs, severalPartitionsFault } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import {
-  type CancelOutcome,
   type Cluster,
   cancelJob,
   ensureScheduleTopic,
@@ -9,7 +8,6 @@ import {
   followJob,
   forgetId,
   hasJobIds,
-  type JobStatus,
   KeptRecords,
 } from '../engine/index.ts'
 import { QueueError } from './errors.ts'

@@ -1,5 +1,11 @@
-import type { AnyJson, ConnectOptions, ConsumerStatus, ReceivedRecord } from '../../foundation/base/index.ts'
-import type { CancelOutcome, JobStatus } from '../engine/index.ts'
+import type {
+  AnyJson,
+  CancelOutcome,
+  ConnectOptions,
+  ConsumerStatus,
+  JobStatus,
+  ReceivedRecord,
+} from '../../foundation/base/index.ts'
 
 export interface QueueOptions extends ConnectOptions {
   /** It is created if it is missing and the broker creates topics automatically. */

@@ -58,6 +58,7 @@ export {
   zeroUuid,
 } from './ids.ts'
 export { type IpRange, ipAddressOf, ipRangeOf } from './ip-address.ts'
+export type { CancelOutcome, JobStatus } from './job-status.ts'
 export {
   immediateKey,
   type JobTerms,

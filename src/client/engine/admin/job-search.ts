@@ -1,9 +1,9 @@
-import { counted, RookeryError } from '../../../foundation/base/index.ts'
+import { counted, type JobStatus, RookeryError } from '../../../foundation/base/index.ts'
 import { ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { connectionFaultText, RequestRefusedError, UnknownTopicError } from '../errors.ts'
 import { JobIdsOffError } from './job-ids-level.ts'
-import { findJob, heldUntilMs, type JobStatus } from './job-states.ts'
+import { findJob, heldUntilMs } from './job-states.ts'
 import { KeptRecords } from './kept-records.ts'
 import type { QueueDescription, QueueSurvey } from './queues.ts'
 

@@ -8,7 +8,9 @@
  * for `run`. Both records are in one log, so at least one side sees the other.
  */
 import {
+  type CancelOutcome,
   immediateKey,
+  type JobStatus,
   type JobTerms,
   type KeptKind,
   keptKey,
@@ -21,28 +23,6 @@ import {
 } from '../../../foundation/base/index.ts'
 import { pause } from '../../../foundation/platform/index.ts'
 import { type Found, type KeptRecords, keptRecord } from './kept-records.ts'
-
-/** The last state that was stored for a tracked job. */
-export interface JobStatus<Result = unknown> {
-  /** `scheduled` is a job that is delayed, or waits for a retry. The last three are final, but a failed job can be retried. */
-  readonly state: 'scheduled' | 'waiting' | 'running' | 'done' | 'failed' | 'cancelled'
-  /** The last attempt that has begun; 0 before the first. */
-  readonly attempt: number
-  /** The value that the handler has returned. */
-  readonly result?: Result
-  /** The error of the last attempt. For a job that is done, the reason why its result was left out. */
-  readonly error?: string
-}
-
-/**
- * | Outcome     | The job                                                                  |
- * |-------------|--------------------------------------------------------------------------|
- * | `cancelled` | will not begin another attempt                                           |
- * | `running`   | will not either, and its `job.signal` is aborted. It may still finish first |
- * | `ended`     | is done or has failed                                                    |
- * | `unknown`   | was never added, is not tracked, or its state has expired                |
- */
-export type CancelOutcome = 'cancelled' | 'running' | 'ended' | 'unknown'
 
 /** A tracked job that has reached the queue. */
 export interface TrackedJob {
