@@ -363,8 +363,8 @@ describe('a broker refuses', () => {
 
   test('a newer layout', async () => {
     const { start, put } = await startBrokers(0)
-    await put('/rookery', { version: 3 })
-    await expect(start(1)).rejects.toThrow('layout 3 in /rookery, from a newer Rookery')
+    await put('/rookery', { version: 4 })
+    await expect(start(1)).rejects.toThrow('layout 4 in /rookery, from a newer Rookery')
   })
 
   test('to wait for ever for an ensemble when it is embedded', async () => {

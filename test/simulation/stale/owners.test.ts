@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { apis, errorName } from '../../../src/foundation/protocol/index.ts'
 import { classicMember, consumerMember } from './members.ts'
-import { offsets, onStage, type Stage } from './stage.ts'
+import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 const withTopics = (script: (s: Stage) => Promise<void>) =>
   onStage({ settings: ['group.consumer.assignment.interval.ms=0'] }, async (s) => {
@@ -16,8 +17,11 @@ async function classicOwner(s: Stage) {
   return owner
 }
 
-test('a member that releases partitions in two steps cannot commit for those of the first step', () =>
+test('a member that releases partitions in two steps cannot commit a transaction for those of the first step', () =>
   withTopics(async (s) => {
+    await s.placeCoordinator(transactions, 1)
+    const producer = { ...(await s.newProducer('shop')), transactionalId: 'shop', groupId: 'g' }
+    await s.ask(1, apis.AddOffsetsToTxn, 3, producer)
     const owner = consumerMember(s, 'owner')
     expect(await owner.beat()).toBe('abc')
     const [second, third] = [consumerMember(s, 'second'), consumerMember(s, 'third')]
@@ -26,8 +30,15 @@ test('a member that releases partitions in two steps cannot commit for those of 
     await third.beat()
     expect([kept.length, (await owner.beat()).length]).toEqual([2, 1])
     expect((await second.beat()) + (await third.beat())).toHaveLength(1)
-    for (const name of 'abc')
-      expect(await s.commit(name, 3, owner)).toBe(kept.includes(name) ? 'NONE' : 'STALE_MEMBER_EPOCH')
+    for (const name of 'abc') {
+      const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset: 3, committedMetadata: '' }] }]
+      const member = { memberId: owner.memberId, generationIdOrMemberEpoch: owner.epoch }
+      const response = await s.ask(1, apis.TxnOffsetCommit, 3, { ...producer, ...member, topics })
+      const expected = kept.includes(name) ? 'NONE' : 'ILLEGAL_GENERATION'
+      expect(errorName(response.topics[0]!.partitions[0]!.errorCode)).toBe(expected)
+      // As in Kafka, since a refusal would make Java's `poll()` throw.
+      expect(await s.commit(name, 3, owner)).toBe('NONE')
+    }
   }))
 
 test('a conversion between the two rounds of a cooperative rebalance waits for the revoked partitions', () =>
