@@ -11,7 +11,7 @@ export const tiers = {
   /** `npm test`. Needs only Node, starts no program and skips nothing. */
   quick: ['unit', 'raft-scripts', 'smoke'],
   simulation: ['simulation'],
-  integration: ['integration', 'conformance'],
+  integration: ['integration', 'conformance', 'docs', 'package', 'tooling'],
   interop: ['interop', 'oracle', 'apps', 'prometheus'],
   system: ['system', 'jepsen'],
   /** Only in `npm run test:long`, as are the tests with the tag `long` in the files of other tiers. */

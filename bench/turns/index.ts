@@ -1,6 +1,6 @@
 import { apis } from '../../src/foundation/protocol/index.ts'
-import { allCostlyInputs } from '../../test/integration/limits/costly-inputs.ts'
-import { type CostlyInput, type CostlyNode, failuresOf } from '../../test/integration/limits/costly-node.ts'
+import { allCostlyInputs } from '../../test/integration/broker/limits/costly-inputs.ts'
+import { type CostlyInput, type CostlyNode, failuresOf } from '../../test/integration/broker/limits/costly-node.ts'
 import { startSteadyClient } from '../../test/support/clients/steady-client.ts'
 import { readHeap } from '../../test/support/processes/heap-probe.ts'
 import type { Context } from '../benchmark.ts'
@@ -8,7 +8,7 @@ import type { Context } from '../benchmark.ts'
 /**
  * turns: the ten valid inputs that hold a node's event loop longest.
  *
- * Workload: the costly inputs of `test/integration/limits/`, one at a time, on a node with one thread and a heap of 256 MB.
+ * Workload: the costly inputs of `test/integration/broker/limits/`, one at a time, on a node with one thread and a heap of 256 MB.
  * `--rows` selects inputs by their titles. Without `--full`, batches come only in gzip, and commands are left out, because they
  * decode in a process of their own. A first pass finds the ten. Each of them then runs on a new node, beside a client that
  * produces, fetches and commits in a loop.

@@ -1,4 +1,4 @@
-/** Transactions of kafkajs are in integration/transaction/transactions.test.ts. */
+/** Transactions of kafkajs are in integration/broker/coordinators/transaction/transactions.test.ts. */
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { Producer } from '@platformatic/kafka'

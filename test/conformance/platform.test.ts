@@ -11,7 +11,7 @@ import {
   type Platform,
   type Socket,
 } from '../../src/foundation/platform/index.ts'
-import { createSimulation } from '../simulation/platform/index.ts'
+import { createSimulation } from '../simulation/simulator/platform/index.ts'
 import { failingTask, sumTask, unclonableTask } from './offload-tasks.ts'
 
 /** Runs `body` with a platform and an empty folder. */

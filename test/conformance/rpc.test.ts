@@ -10,7 +10,7 @@ import {
   type RpcService,
 } from '../../src/control-plane/rpc/index.ts'
 import { createRealPlatform } from '../../src/foundation/platform/index.ts'
-import { createSimulation } from '../simulation/platform/index.ts'
+import { createSimulation } from '../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../support/fakes/socket-rpc.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { createAuthority, tlsOf } from '../support/security/certificates.ts'

@@ -114,7 +114,7 @@ describeWithPeer('apps', 'a producer that is refused', () => {
   })
 
   test.for(Object.entries(refusalFixes))('shows the fault without the fix %s', long, async ([name, fix]) => {
-    const hook = `--import=${pathToFileURL(join(root, 'test/simulation/without-fix.ts'))}?fix=${name}`
+    const hook = `--import=${pathToFileURL(join(root, 'test/simulation/simulator/without-fix.ts'))}?fix=${name}`
     const differences = await differencesOf([fix.failing], { main: join(root, 'src/cli/main.ts'), nodeOptions: [hook] })
     expect(differences).toEqual([expect.stringMatching(fix.failure)])
   })

@@ -1,6 +1,7 @@
 /** `npm run simulate`: runs a simulation from seeds until one breaks a promise, or all are done. */
 import { parseArgs } from 'node:util'
 import { createLogger } from '../../src/foundation/telemetry/index.ts'
+import { pairCoverage } from './operations/procedures/plan.ts'
 import {
   commandOf,
   type Flag,
@@ -11,10 +12,9 @@ import {
   simulationOf,
   simulations,
   variants,
-} from './presets.ts'
-import { pairCoverage } from './procedures/plan.ts'
-import { addUp, progressLine, resumed, save, summary } from './progress.ts'
-import { names } from './swarm/draw.ts'
+} from './simulator/presets.ts'
+import { addUp, progressLine, resumed, save, summary } from './simulator/progress.ts'
+import { names } from './simulator/swarm/draw.ts'
 
 const settings = {
   'seeds N': 'the number of seeds; 100 by default',

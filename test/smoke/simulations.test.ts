@@ -1,9 +1,9 @@
 // One seed of each basic simulation. The simulation tier runs many, and checks that the checkers find planted bugs.
 import { expect, test } from 'vitest'
-import { runCluster } from '../simulation/cluster/run.ts'
-import { runJournal } from '../simulation/journal/run.ts'
-import { runNode } from '../simulation/node/run.ts'
-import { Simulator } from '../simulation/raft-core/simulator.ts'
+import { Simulator } from '../simulation/control-plane/raft/core/simulator.ts'
+import { runCluster } from '../simulation/simulator/cluster/run.ts'
+import { runNode } from '../simulation/simulator/node/run.ts'
+import { runJournal } from '../simulation/storage/log/journal/run.ts'
 
 test('simulated Raft cores stay safe under faults', () => {
   expect(new Simulator(1).run(5000).committed).toBeGreaterThan(0)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ProbedCluster } from '../simulation/cluster/probed-cluster.ts'
+import { ProbedCluster } from '../simulation/simulator/cluster/probed-cluster.ts'
 
 test('a leader whose disk stalls steps back, and writes go on', async () => {
   const cluster = await ProbedCluster.start()

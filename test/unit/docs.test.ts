@@ -177,7 +177,7 @@ function isPath(span: string): boolean {
   return /^\.?[\w-]+(?:[./][\w-]+)*\.(?:ts|cjs|sh|md|txt)$/.test(span) || /^(?:[\w.-]+\/)+$/.test(span)
 }
 
-/** `` `simulation/log/crash.test.ts`: "after a power loss" `` names a test by its file and a part of its title. */
+/** `` `simulation/storage/log/crash.test.ts`: "after a power loss" `` names a test by its file and a part of its title. */
 function* namedTests(text: string): Iterable<{ readonly file: string; readonly title: string }> {
   for (const [, file = '', title = ''] of text.matchAll(/`([\w/.-]+\.test\.ts)`:\s+"([^"]+)"/g))
     yield { file, title: title.replace(/\s+/g, ' ') }

@@ -66,6 +66,15 @@ describe('the tiers in test/tiers.ts', () => {
     expect([...folders].filter((name) => !ownFolders.test(name) && !existsSync(join(root, 'src', name)))).toEqual([])
   })
 
+  test.each([
+    ['integration', ['cluster']],
+    ['simulation', ['cluster', 'simulator', 'main.ts']],
+  ])('keep test/%s/ in the parts of src/', (tier, others) => {
+    const parts = new Set(repository.flatMap(({ path }) => /^src\/([^/]+)\//.exec(path)?.[1] ?? []))
+    const entries = new Set(repository.flatMap(({ path }) => new RegExp(`^test/${tier}/([^/]+)`).exec(path)?.[1] ?? []))
+    expect([...entries].filter((name) => !parts.has(name)).sort()).toEqual(others.toSorted())
+  })
+
   test('keep files that start programs or skip tests out of the quick tier', () => {
     const quickFiles = new Set(testFilesOf(tiers.quick))
     const startsPrograms = /child_process$|^test\/support\/(peers|programs|certificates|small-disk|\w+-process)\.ts$/

@@ -1,4 +1,4 @@
-/** What the commands say and do about state that refers to records. `simulation/procedures/procedures.test.ts` has the sequences. */
+/** What the commands say and do about state that refers to records. `simulation/operations/procedures/procedures.test.ts` has the sequences. */
 import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { alterShareOffsets, deleteTopics } from '../../../src/client/engine/index.ts'

@@ -1,4 +1,4 @@
-/** The faults that the refusals must find. `simulation/without-fix.ts` makes the edits, which take a fix out. */
+/** The faults that the refusals must find. `simulation/simulator/without-fix.ts` makes the edits, which take a fix out. */
 import type { Case } from './refusals.ts'
 
 interface Fix {

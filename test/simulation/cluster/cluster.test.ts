@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { timeout } from '../series.ts'
-import { clusterBugs } from './bugs.ts'
-import { runCluster } from './run.ts'
+import { clusterBugs } from '../simulator/cluster/bugs.ts'
+import { runCluster } from '../simulator/cluster/run.ts'
+import { timeout } from '../simulator/series.ts'
 
 const aimedRuns = new Map(
   Object.values(clusterBugs).flatMap(({ options: { openLogs, wrapPlatform, ...options } = {} }) =>

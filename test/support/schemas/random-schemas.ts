@@ -1,5 +1,5 @@
 import type { AnyJson } from '../../../src/foundation/base/index.ts'
-import { Prng } from '../../simulation/platform/prng.ts'
+import { Prng } from '../../simulation/simulator/platform/prng.ts'
 
 /** Picks one of the options for a place in a schema. */
 type Choose = <T>(topicPartition: string, options: readonly T[]) => T

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createSimulation, type DiskCaps } from '../../simulation/platform/index.ts'
+import { createSimulation, type DiskCaps } from '../../simulation/simulator/platform/index.ts'
 
 const mib = 2 ** 20
 /** 1 MiB takes 10 ms, and an operation 1 ms. */

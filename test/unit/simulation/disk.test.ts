@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { FileError, Files } from '../../../src/foundation/platform/index.ts'
-import { createSimulation, type Simulation } from '../../simulation/platform/index.ts'
+import { createSimulation, type Simulation } from '../../simulation/simulator/platform/index.ts'
 
 const path = '/data/file'
 

@@ -5,7 +5,7 @@ import {
   HostCrashedError,
   type Simulation,
   SimulationStuckError,
-} from '../../simulation/platform/index.ts'
+} from '../../simulation/simulator/platform/index.ts'
 
 test('two runs of one seed have the same trace, with crashes in between, and other seeds have others', async () => {
   const first = await busyRun(7)

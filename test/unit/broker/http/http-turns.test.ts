@@ -3,7 +3,7 @@ import { HttpTurns } from '../../../../src/broker/http/http-turns.ts'
 import type { NodeView } from '../../../../src/broker/node/index.ts'
 import { LoopScheduler } from '../../../../src/foundation/network/index.ts'
 import { nextTurn } from '../../../../src/foundation/platform/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 test("a scrape and its later slices are charged under the scraper's address", async () => {
   const simulation = createSimulation({ seed: 1 })

@@ -7,7 +7,7 @@ import type { PartitionImage } from '../../../../src/control-plane/metadata/inde
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../../../src/foundation/base/index.ts'
 import type { Platform } from '../../../../src/foundation/platform/index.ts'
 import { DamagedSegmentError, StorageError } from '../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 import { turn } from '../../../support/condition.ts'
 import { FakeLog } from '../../../support/fakes/fake-log.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'

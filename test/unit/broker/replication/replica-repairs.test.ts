@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ReplicaRepairs } from '../../../../src/broker/replication/index.ts'
 import type { ReplicaRepairsOptions } from '../../../../src/broker/replication/replica-repairs.ts'
 import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 test.each([
   ['in a full ISR', { leader: 2, isr: [1, 2, 3] }, [], true],

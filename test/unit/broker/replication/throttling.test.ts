@@ -16,7 +16,7 @@ import {
   readRequestHeader,
 } from '../../../../src/foundation/protocol/index.ts'
 import { Metrics, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 import { turn } from '../../../support/condition.ts'
 import { answeringServer } from '../../../support/fakes/answering-server.ts'
 import { FakeLog } from '../../../support/fakes/fake-log.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Gate } from '../../../../src/control-plane/coordination/gate.ts'
 import { CoordinationError } from '../../../../src/control-plane/coordination/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 function setUp() {
   const simulation = createSimulation({ seed: 1 })

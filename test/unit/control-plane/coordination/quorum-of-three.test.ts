@@ -10,7 +10,7 @@ import {
 import { type NodeId, openMemoryStorage, RaftNode } from '../../../../src/control-plane/raft/index.ts'
 import type { BrokerId } from '../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
-import { createSimulation, type Simulation } from '../../../simulation/platform/index.ts'
+import { createSimulation, type Simulation } from '../../../simulation/simulator/platform/index.ts'
 import { RaftTransportHub } from '../../../support/fakes/memory-raft-transport.ts'
 import { anyConfig, settings } from '../controller/support.ts'
 import { describeImage } from '../metadata/support.ts'

@@ -11,7 +11,7 @@ import {
   type Snapshot,
 } from '../../../../src/control-plane/raft/index.ts'
 import type { Uuid } from '../../../../src/foundation/base/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/simulator/platform/index.ts'
 import { RaftTransportHub } from '../../../support/fakes/memory-raft-transport.ts'
 import { openSimulatedStore } from '../../../support/fakes/simulated-kv.ts'
 

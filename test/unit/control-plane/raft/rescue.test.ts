@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { isAcrossRescue, replaceLog, rescuePosition } from '../../../../src/control-plane/raft/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 import { openSimulatedRaftStorage } from '../../../support/fakes/simulated-kv.ts'
 import { entry, hardState, membership, ready } from './storage/store-fixture.ts'
 

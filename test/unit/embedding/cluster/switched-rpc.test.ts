@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { SwitchedRpc } from '../../../../src/embedding/cluster/switched-rpc.ts'
 import { Turnstile } from '../../../../src/embedding/turnstile.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 test('a killed node opens no channel when its cut link heals', async () => {
   const network = { listen: vi.fn(), connect: vi.fn(() => ({ call: vi.fn(), openStream: vi.fn(), close: vi.fn() })) }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Observation } from '../../../../src/embedding/helpers/observation.ts'
 import { QueueProgress } from '../../../../src/embedding/helpers/queue-progress.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 test.each([
   { title: 'ends after 4 s without progress', options: {}, busyMs: 0, endMs: 4000 },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { pause, Resolver, within } from '../../../../src/foundation/platform/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 /** A resolver in virtual time, whose name server gives `server.answer` after `server.delayMs`. */
 function setUp() {

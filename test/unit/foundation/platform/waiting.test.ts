@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { pauseUnlessAborted } from '../../../../src/foundation/platform/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 test('a pause leaves no listener on its signal, and ends when that is aborted', async () => {
   const simulation = createSimulation({ seed: 1 })

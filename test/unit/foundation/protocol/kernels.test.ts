@@ -15,7 +15,7 @@ import {
 } from '../../../../src/foundation/protocol/index.ts'
 import { kernels, withoutKernels } from '../../../../src/foundation/protocol/kernels/kernels.ts'
 import { selectBatches } from '../../../../src/storage/log/segments/select-batches.ts'
-import { Prng } from '../../../simulation/platform/prng.ts'
+import { Prng } from '../../../simulation/simulator/platform/prng.ts'
 import { firstSeed, seriesLength } from '../../../support/seeds.ts'
 
 const inputsPerKind = seriesLength(1500, 200_000)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type ObjectStore, pause } from '../../../../src/foundation/platform/index.ts'
 import { retryingStore } from '../../../../src/operations/backup/retrying-store.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 const minuteMs = 60_000
 

@@ -6,7 +6,7 @@ import {
   decodeProducerSnapshot,
   encodeProducerSnapshot,
 } from '../../../../src/storage/log/producers/producer-snapshot.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/simulator/platform/index.ts'
 import { deleteBefore } from '../../../support/storage/removals.ts'
 import { append, appended, batchOf, directory, idempotent, openLog, openLogs } from './support.ts'
 

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import type { LeaderEpoch, Offset } from '../../../../src/foundation/base/index.ts'
 import { BatchView, buildBatch } from '../../../../src/foundation/protocol/index.ts'
 import { type LogManager, type PartitionLog, StorageError } from '../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/simulator/platform/index.ts'
 import { deleteBefore, startOverAt, truncateTo } from '../../../support/storage/removals.ts'
 import { appended, batchOf, directory, type Keys, offsetsOf, openLog, openLogs, read, readAll } from './support.ts'
 

@@ -10,7 +10,7 @@ import {
   type PartitionLog,
   segmentFileName,
 } from '../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/simulator/platform/index.ts'
 import { smallJournal } from '../../../support/storage/small-journal.ts'
 import {
   appended,

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { TieredPartition } from '../../../../src/storage/tiered/index.ts'
-import type { Objects } from '../../../simulation/copies/faulty-store.ts'
+import type { Objects } from '../../../simulation/operations/copies/faulty-store.ts'
 import { batchBytes, endOffsetOf, FakeReplica, readOnce, readsBack, setUp } from './support.ts'
 
 const contentOf = (objects: Objects, part: string) => [...objects].find(([key]) => key.includes(part))![1].content

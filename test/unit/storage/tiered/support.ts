@@ -22,8 +22,8 @@ import {
   type TieredReplica,
   type TieredSettings,
 } from '../../../../src/storage/tiered/index.ts'
-import { faultyStore, type Objects } from '../../../simulation/copies/faulty-store.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
+import { faultyStore, type Objects } from '../../../simulation/operations/copies/faulty-store.ts'
+import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
 
 export const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid
 /** Each batch has two records and this size, so a block holds two batches and a slice eight. */

@@ -5,7 +5,7 @@ import { refused, type StateCall, type StateInput } from '../../../../../src/bro
 import { ShareStateMachine } from '../../../../../src/broker/coordinators/share/state-machine.ts'
 import { zeroUuid } from '../../../../../src/foundation/base/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 const key = { groupId: 'workers', topicId: zeroUuid, partition: 0 }
 

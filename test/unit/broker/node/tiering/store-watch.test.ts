@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { StoreWatch } from '../../../../../src/broker/node/tiering/store-watch.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 vi.mock('../../../../../src/broker/node/tiering/store-notes.ts', () => ({
   changeStoreNotes: async (notes: Map<string, string>, changes: Map<string, string>) => {

@@ -26,7 +26,7 @@ import {
 } from '../../../../../src/foundation/protocol/index.ts'
 import { Metrics, silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import { StorageError } from '../../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { answeringServer } from '../../../../support/fakes/answering-server.ts'
 import { FakeLog } from '../../../../support/fakes/fake-log.ts'
 import { settledReplicas } from '../../../../support/fakes/partition-image.ts'

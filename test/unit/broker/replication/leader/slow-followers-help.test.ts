@@ -3,7 +3,7 @@ import { SlowFollowers } from '../../../../../src/broker/replication/leader/slow
 import type { BrokerId } from '../../../../../src/foundation/base/index.ts'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
 import { recordingLogger } from '../../coordinators/runtime/support.ts'
 

@@ -10,7 +10,7 @@ import {
 } from '../../../../../src/broker/replication/spread/sent-fetch.ts'
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../../../../src/foundation/base/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { settledReplicas } from '../../../../support/fakes/partition-image.ts'
 import { append, batchOf, epoch, openLog, openLogs } from '../../../storage/log/support.ts'
 

@@ -5,7 +5,7 @@ import { ReplicaReads } from '../../../../../src/broker/replication/reads/replic
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../../../../src/foundation/base/index.ts'
 import { buildBatch } from '../../../../../src/foundation/protocol/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { settledReplicas } from '../../../../support/fakes/partition-image.ts'
 import { openLog, openLogs } from '../../../storage/log/support.ts'
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Backlog } from '../../../../../src/client/engine/consumer/backlog.ts'
 import { Committer, type CommitterOptions } from '../../../../../src/client/engine/consumer/committer.ts'
 import { OwnedPartition } from '../../../../../src/client/engine/consumer/owned-partition.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 test('outputs are written when a truncated partition is read up to its committed offset again', async () => {
   const simulation = createSimulation({ seed: 1, tracing: 'none' })

@@ -10,7 +10,7 @@ import {
 } from '../../../../../src/control-plane/coordination/lifecycle/broker-lifecycle.ts'
 import { type BrokerEpoch, deferred, type Uuid } from '../../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { newRun } from '../support.ts'
 
 const intervalMs = 1000

@@ -4,7 +4,7 @@ import { ControllerLifecycle } from '../../../../../src/control-plane/coordinati
 import type { NodeId, Voter } from '../../../../../src/control-plane/raft/index.ts'
 import type { BrokerId, Uuid } from '../../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 const directoryId = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid
 const lostDirectoryId = 'AAAAAAAAAAAAAAAAAAAAAw' as Uuid

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { BrokerWatch } from '../../../../../src/control-plane/coordination/index.ts'
 import type { Uuid } from '../../../../../src/foundation/base/index.ts'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
-import { createSimulation, type SimulatedHost } from '../../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost } from '../../../../simulation/simulator/platform/index.ts'
 
 const node = 7
 const run = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { Contacts, protocolVersion } from '../../../../../src/control-plane/coordination/index.ts'
 import { loadNodeMessages } from '../../../../../src/control-plane/rpc/index.ts'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../../../../support/fakes/socket-rpc.ts'
 
 test.each([

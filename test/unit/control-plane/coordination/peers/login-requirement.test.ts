@@ -7,7 +7,7 @@ import {
 import { createMemoryFiles, pause } from '../../../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import { writeMetaProperties } from '../../../../../src/storage/log/directory/meta-properties.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 type Release = 'old' | 'new'
 const featuresOf = (release: Release) => registeredFeatures({ controllerLogin: release === 'new' ? {} : undefined })

@@ -6,7 +6,7 @@ import type { Uuid } from '../../../../../src/foundation/base/index.ts'
 import { parseConfig } from '../../../../../src/foundation/config/index.ts'
 import type { Platform } from '../../../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../../../../support/fakes/socket-rpc.ts'
 
 const messages = await loadNodeMessages()

@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { PeerLink } from '../../../../../src/control-plane/coordination/peers/peer-link.ts'
 import type { RpcError, RpcListener } from '../../../../../src/control-plane/rpc/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../../../../support/fakes/socket-rpc.ts'
 
 const port = 9093

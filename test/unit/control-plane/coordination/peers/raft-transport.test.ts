@@ -4,7 +4,7 @@ import type { RaftReceiver } from '../../../../../src/control-plane/raft/index.t
 import { loadNodeMessages, type RaftMessage } from '../../../../../src/control-plane/rpc/index.ts'
 import type { Uuid } from '../../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation, type SimulatedHost } from '../../../../simulation/platform/index.ts'
+import { createSimulation, type SimulatedHost } from '../../../../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../../../../support/fakes/socket-rpc.ts'
 
 const port = 9093

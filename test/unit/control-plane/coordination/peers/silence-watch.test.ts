@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SilenceWatch } from '../../../../../src/control-plane/coordination/peers/silence-watch.ts'
 import type { Hello, Probe } from '../../../../../src/control-plane/rpc/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 /** The watch of node 1. Nodes 2 and 3 respond to its pings unless they are in `silent`. */
 function setUp() {

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { SnapshotSchedule } from '../../../../../src/control-plane/coordination/raft/snapshot-schedule.ts'
 import { emptyImage } from '../../../../../src/control-plane/metadata/index.ts'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { entry } from '../../raft/storage/store-fixture.ts'
 
 test('an interval that ends during a slow snapshot still leads to the next one', async () => {

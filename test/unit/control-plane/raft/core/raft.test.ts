@@ -11,7 +11,7 @@ import {
   type Voter,
 } from '../../../../../src/control-plane/raft/index.ts'
 import { type Uuid, zeroUuid } from '../../../../../src/foundation/base/index.ts'
-import { Prng } from '../../../../simulation/platform/prng.ts'
+import { Prng } from '../../../../simulation/simulator/platform/prng.ts'
 import { at, chunkOf, config, entry, Host, id, membershipOf, receiversOf, term } from './host.ts'
 
 describe('a candidate', () => {

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { MemoryStore, openDurableStorage } from '../../../../../src/control-plane/raft/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { keepChunksOf, membership, snapshot } from './store-fixture.ts'
 
 test("openDurableStorage() syncs the store's directory entry before the first write, and schedules only syncs", async () => {

@@ -10,7 +10,11 @@ import {
   RaftStorage as Storage,
   type Term,
 } from '../../../../../src/control-plane/raft/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { seedsOf, seriesLength } from '../../../../support/seeds.ts'
 import {
   contentOf,

@@ -7,7 +7,7 @@ import {
 } from '../../../../../src/foundation/network/index.ts'
 import { loginKind } from '../../../../../src/foundation/network/scheduling/work-kind.ts'
 import { apis } from '../../../../../src/foundation/protocol/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 const [produce, fetch] = [requestKindOf(apis.Produce.key, 100), requestKindOf(apis.Fetch.key, 100)]
 

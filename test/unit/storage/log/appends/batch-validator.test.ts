@@ -12,7 +12,7 @@ import {
   openRecordBytes,
 } from '../../../../../src/foundation/protocol/index.ts'
 import { validateBatch } from '../../../../../src/storage/log/appends/batch-validator.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { compressedForms, withPackedRecords } from '../../../../support/storage/compressed-forms.ts'
 import { batchWithWrongHeader } from '../../../../support/storage/wrong-headers.ts'
 import { epoch, type Keys, topicConfig } from '../support.ts'

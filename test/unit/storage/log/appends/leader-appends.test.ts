@@ -4,7 +4,7 @@ import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
 import { createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
 import { BatchView, buildBatch, crc32c, readRecords } from '../../../../../src/foundation/protocol/index.ts'
 import type { AppendOptions, AppendResult, PartitionLog } from '../../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
   batchOf,

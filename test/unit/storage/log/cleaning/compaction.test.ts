@@ -11,7 +11,11 @@ import {
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
 import type { LogManager, PartitionLog } from '../../../../../src/storage/log/index.ts'
 import { Segment } from '../../../../../src/storage/log/segments/segment.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { compressedForms, withPackedRecords } from '../../../../support/storage/compressed-forms.ts'
 import { deleteBefore, startOverAt, truncateTo } from '../../../../support/storage/removals.ts'
 import { append, directory, idempotent, type Keys, openLog, openLogs, readAll, recordsOf } from '../support.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { linesInTurns, logStartFile } from '../../../../../src/storage/log/directory/checkpoint-files.ts'
 import { readOffsets } from '../../../../../src/storage/log/directory/offset-checkpoints.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
   batchOf,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { freeDirectories } from '../../../../../src/storage/log/directory/foreign-entries.ts'
-import { overriding } from '../../../../simulation/node/overriding.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { overriding } from '../../../../simulation/simulator/node/overriding.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 
 test("a deleted topic's directory that is renamed during the check is not taken for a user's", async () => {
   const simulation = createSimulation({ seed: 1 })

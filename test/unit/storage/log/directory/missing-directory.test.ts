@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { type Uuid, zeroUuid } from '../../../../../src/foundation/base/index.ts'
 import type { LogManager, LogSpec } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLogs, readAll, topicConfig, topicId } from '../support.ts'
 
 const [a, b, c] = ['/data/a', '/data/b', '/data/c'] as const

@@ -1,7 +1,7 @@
 import type { Uuid } from '../../../../../src/foundation/base/index.ts'
 import { type Logger, silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import type { LogManager, PartitionLog } from '../../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
   batchOf,

@@ -7,7 +7,7 @@ import { createDiskTable, DiskTally } from '../../../../../src/storage/log/disk/
 import { DiskWatch } from '../../../../../src/storage/log/disk/disk-watch.ts'
 import type { DiskUser } from '../../../../../src/storage/log/index.ts'
 import { LogProbe } from '../../../../../src/storage/log/probe.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLog, openLogs } from '../support.ts'
 
 const megabyte = 1_000_000

@@ -15,7 +15,11 @@ import {
   StorageError,
 } from '../../../../../src/storage/log/index.ts'
 import type { LocalLog } from '../../../../../src/storage/log/local-log.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'
 import {
   appended,

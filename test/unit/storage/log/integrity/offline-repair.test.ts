@@ -7,7 +7,11 @@ import {
   type PartitionLog,
   segmentFileName,
 } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, directory, inCluster, openLog, openLogs, read, readAll } from '../support.ts'
 
 let simulation: Simulation

@@ -9,7 +9,11 @@ import {
   type PartitionLog,
   StorageError,
 } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'
 import {
   append,

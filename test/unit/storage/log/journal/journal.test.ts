@@ -7,7 +7,11 @@ import {
   type PartitionLog,
   readJournal,
 } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
   batchOf,

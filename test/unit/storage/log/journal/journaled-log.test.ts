@@ -9,7 +9,7 @@ import {
   readJournal,
 } from '../../../../../src/storage/log/index.ts'
 import type { LocalLog } from '../../../../../src/storage/log/local-log.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
   batchOf,

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { WriteBehind } from '../../../../../src/storage/log/journal/write-behind.ts'
 import type { TailCache } from '../../../../../src/storage/log/reads/tail-cache.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { turn } from '../../../../support/condition.ts'
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
 

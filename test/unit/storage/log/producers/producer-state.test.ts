@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { BatchView } from '../../../../../src/foundation/protocol/index.ts'
 import type { PartitionLog } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'
 import { append, appended, batchOf, directory, idempotent, openLog, openLogs, readAll } from '../support.ts'
 

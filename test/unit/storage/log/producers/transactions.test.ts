@@ -2,7 +2,11 @@ import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { BatchView, buildBatch, buildControlBatch } from '../../../../../src/foundation/protocol/index.ts'
 import type { AppendOptions, LogManager, PartitionLog } from '../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../simulation/simulator/platform/index.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'
 import { appended, directory, epoch, idempotent, type Keys, openLog, openLogs, readAll, recordsOf } from '../support.ts'
 import { readCommitted } from '../transaction-support.ts'

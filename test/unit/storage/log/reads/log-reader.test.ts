@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
 import type { LogRemoval } from '../../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { append, batchOf, openLog, openLogs } from '../support.ts'
 
 const removals: LogRemoval[] = [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLog, openLogs, replaceFiles } from '../support.ts'
 
 const startMs = 1_735_689_600_000

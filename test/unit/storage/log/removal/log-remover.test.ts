@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { listCutCopies } from '../../../../../src/storage/log/index.ts'
 import type { LogRemoval } from '../../../../../src/storage/log/removal/removal.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, directory, openLog, openLogs } from '../support.ts'
 
 /** Applies the removal to a log of four records, of which two are committed. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { BatchView } from '../../../../../src/foundation/protocol/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { truncateTo } from '../../../../support/storage/removals.ts'
 import { batchOf, directory, offsetsOf, openLog, openLogs, read } from '../support.ts'
 

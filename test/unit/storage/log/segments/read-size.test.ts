@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { endOffsetOf } from '../../../../../src/foundation/protocol/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLog, openLogs, read, replaceFiles } from '../support.ts'
 
 test.each([

@@ -9,7 +9,7 @@ import {
   type RemoteLog,
   RemoteStorageError,
 } from '../../../../../src/storage/log/index.ts'
-import { createSimulation } from '../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { scaled } from '../../../../support/scale.ts'
 import { seedsOf } from '../../../../support/seeds.ts'
 import { deleteBefore, truncateTo } from '../../../../support/storage/removals.ts'

@@ -5,7 +5,7 @@ import {
   type ZooKeeperSessionOptions,
 } from '../../../../../../src/control-plane/coordination/zookeeper/client/zookeeper-client.ts'
 import { silentLogger } from '../../../../../../src/foundation/telemetry/index.ts'
-import { createSimulation } from '../../../../../simulation/platform/index.ts'
+import { createSimulation } from '../../../../../simulation/simulator/platform/index.ts'
 import { startMemoryEnsemble } from '../../../../../support/zookeeper/memory-ensemble.ts'
 
 const sessionTimeoutMs = 6000

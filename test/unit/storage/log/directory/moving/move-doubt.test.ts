@@ -2,7 +2,11 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import type { Uuid } from '../../../../../../src/foundation/base/index.ts'
 import { type Platform, replaceFile } from '../../../../../../src/foundation/platform/index.ts'
 import type { LogManager, LogSpec, PartitionLog } from '../../../../../../src/storage/log/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../../../simulation/platform/index.ts'
+import {
+  createSimulation,
+  type SimulatedHost,
+  type Simulation,
+} from '../../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLogs, readAll, replaceFiles, topicConfig, topicId } from '../../support.ts'
 
 const [a, b, c] = ['/data/a', '/data/b', '/data/c'] as const

@@ -1,0 +1,106 @@
+/** The first commands of the manual, as typed, beside a new clone of the last commit. */
+import { execFileSync } from 'node:child_process'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { delimiter, join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { startBroker as startEmbedded } from '../../src/index.ts'
+import { inlineCommand, readmeExample, root } from '../support/manual/readme.ts'
+import { freePortRange } from '../support/processes/free-ports.ts'
+import { runProgram, startProgram } from '../support/processes/programs.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
+
+const timeoutMs = 600_000
+
+/** Version 1 of this client stores only the first of these records. */
+const concurrentSends = `
+import { Producer } from '@platformatic/kafka'
+import { startBroker } from 'rookery'
+
+const broker = await startBroker({ topics: ['orders'] })
+const producer = new Producer({ clientId: 'shop', bootstrapBrokers: broker.brokers, idempotent: true })
+const send = (_, i) => producer.send({ messages: [{ topic: 'orders', value: Buffer.from(String(i)) }] })
+await Promise.all(Array.from({ length: 50 }, send))
+console.log(\`\${(await broker.records('orders')).length} stored\`)
+await producer.close()
+await broker.stop()
+`
+
+/** A directory with a clone, `rookery`, and an empty project, `shop`. The commands run on Node 20, for which npm chooses older packages. */
+async function prepare(cwdName: 'rookery' | 'shop') {
+  const folder = await temporaryFolder()
+  onTestFinished(() => folder[Symbol.asyncDispose]())
+  await mkdir(join(folder.path, 'shop'))
+  execFileSync('git', ['clone', '--quiet', root, join(folder.path, 'rookery')])
+  const cwd = join(folder.path, cwdName)
+  const port = await freePortRange(6)
+  const address = `localhost:${port}`
+  const oldNode = join(folder.path, 'old-node')
+  execFileSync('npm', ['install', '--prefix', oldNode, '--no-save', `node-${process.platform}-${process.arch}@20`])
+  const others = process.env.PATH!.split(delimiter).filter((path) => !path.includes('node_modules'))
+  const PATH = [join(oldNode, 'node_modules/.bin'), ...others].join(delimiter)
+  const env = { VITEST: '', ROOKERY_HTTP_PORT: '0', PATH }
+  const run = async (script: string) => {
+    const { exitCode, output } = await runProgram('sh', ['-ec', script], { cwd, env, timeoutMs })
+    expect(exitCode, output).toBe(0)
+    return output
+  }
+  /** Resolves once the script has printed `text`, with a function that presses Ctrl-C. */
+  const start = async (script: string, text: string, variables: Record<string, string> = {}) => {
+    // npx passes no signal on, so Ctrl-C goes to a process group.
+    const program = startProgram('setsid', ['sh', '-c', script], { cwd, env: { ...env, ...variables } })
+    let stopped: Promise<unknown> | undefined
+    const stop = async () => {
+      if (stopped === undefined) process.kill(-program.pid, 'SIGINT')
+      stopped ??= program.ended()
+      await stopped
+    }
+    onTestFinished(stop)
+    await program.until(({ stdout }) => stdout.includes(text), `it prints ${text}`, timeoutMs)
+    return stop
+  }
+  const startBroker = (script: string) => start(script, address, { ROOKERY_LISTENERS: `PLAINTEXT://${address}` })
+  return { cwd, port, address, run, start, startBroker }
+}
+
+test('a new clone starts a broker twice, starts a cluster, and runs tests', { timeout: timeoutMs }, async () => {
+  const { port, address, run, start, startBroker } = await prepare('rookery')
+  const [npmStart = '', npmTest = ''] = readmeExample('clone', '').replace(/ *#.*/g, '').split('\n')
+  const rookery = inlineCommand('npm run -s rookery --')
+  for (const values of ['tea\n', 'tea\ntea\n']) {
+    const stop = await startBroker(npmStart)
+    await run(`echo tea | ${rookery} produce orders -b ${address}`)
+    expect(await run(`${rookery} consume orders --from beginning --exit -b ${address}`)).toContain(values)
+    await stop()
+  }
+  await start(`${inlineCommand('npm start -- --nodes 3')} --port ${port}`, '"serving"')
+  expect(await run(`${rookery} cluster -b ${address}`)).toContain('3 nodes')
+  // The gate runs all of them.
+  expect(await run(`${npmTest} -- test/smoke/leader-failover.test.ts`)).toContain('1 passed')
+})
+
+test('a new project installs Rookery, passes its first test and runs a job twice', { timeout: timeoutMs }, async () => {
+  const { cwd, address, run, start, startBroker } = await prepare('shop')
+  for (const name of ['first.test.ts', 'failover.mjs', 'remind.mjs']) {
+    await writeFile(join(cwd, name), readmeExample(`file=${name}`, address))
+  }
+  expect(await run('node --version')).toMatch(/^v20\./m)
+  await run(`npm init --yes\n${readmeExample('install', '')}`)
+  await writeFile(join(cwd, 'concurrent.mjs'), concurrentSends)
+  expect(await run('npx node concurrent.mjs')).toContain('50 stored')
+  expect(await run(`${inlineCommand('npx vitest run')} --test-timeout=60000`)).toContain('1 passed')
+  expect(await run(inlineCommand('npx node failover.mjs'))).toContain('tea\n')
+  for (const _ of [1, 2]) {
+    const stopBroker = await startBroker(readmeExample('start', ''))
+    const stopJob = await start(inlineCommand('npx node remind.mjs'), 'Reminding anna\n')
+    await stopJob()
+    await stopBroker()
+  }
+})
+
+test('a new project installs the small package, and uses it', { timeout: timeoutMs }, async () => {
+  const { cwd, run } = await prepare('shop')
+  await using broker = await startEmbedded({ topics: ['orders'] })
+  await writeFile(join(cwd, 'admin.mjs'), readmeExample('file=admin.mjs', broker.bootstrapServers))
+  await run(`npm init --yes\n${readmeExample('install-client', '')}`)
+  expect(await run(`${process.execPath} admin.mjs`)).toContain('orders 0 lag 0')
+})

@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest'
+import { startBroker } from '../../../../src/index.ts'
+import { openQueue, work } from '../../../../src/queue.ts'
+import { until } from '../../../support/condition.ts'
+
+const dayMs = 86_400_000
+const longWait = { timeoutMs: 60_000 }
+
+/** Three jobs wait in `jobs` for a group whose worker has stopped. No group reads `other`. */
+async function setUp(isTiered: boolean, hasRead = true) {
+  const configs = { 'retention.ms': dayMs, 'remote.storage.enable': isTiered }
+  const broker = await startBroker({
+    topics: ['jobs', 'other'].map((name) => ({ name, configs })),
+    clock: 'manual',
+    tieredStorage: isTiered ? 'memory' : undefined,
+    config: { 'log.retention.check.interval.ms': dayMs / 4, 'log.retention.share.extension.ms': 3 * dayMs },
+  })
+  const target = { bootstrapServers: broker.brokers, topic: 'jobs' }
+  const runAll = async () => {
+    const values: number[] = []
+    await using _worker = await work({ ...target, group: 'workers' }, (job) => values.push(job.json()))
+    await broker.waitForConsumers('workers', longWait)
+    await broker.waitForQueue('workers', 'jobs', longWait)
+    return values
+  }
+  // A worker that stops at once has not chosen a start offset.
+  await (hasRead ? runAll() : (await work({ ...target, group: 'workers' }, () => undefined)).stop())
+  await using queue = await openQueue(target)
+  await queue.addMany([1, 2, 3].map((value) => ({ value })))
+  await broker.produce('other', { value: 'x' })
+  if (isTiered) await broker.tier('jobs', longWait)
+  const untilExpired = (topic: string) =>
+    until(async () => {
+      await broker.clock.advance(60_000)
+      return (await broker.records(topic)).length === 0
+    }, `${topic} has expired`)
+  return { broker, runAll, untilExpired, [Symbol.asyncDispose]: () => broker.stop() }
+}
+
+test.for([false, true])('jobs outlive retention.ms until they are finished (tiered: %s)', async (isTiered) => {
+  await using site = await setUp(isTiered, isTiered)
+  await site.broker.clock.advance(2 * dayMs)
+  await site.untilExpired('other')
+  await site.broker.clock.advance(dayMs / 2)
+  expect(await site.runAll()).toEqual([1, 2, 3])
+  await site.broker.clock.advance(dayMs / 2)
+  await site.untilExpired('jobs')
+})
+
+test('jobs that outlast the extension too are counted as skipped', async () => {
+  await using site = await setUp(false)
+  await site.broker.clock.advance(5 * dayMs)
+  await site.untilExpired('jobs')
+  expect(await site.runAll()).toEqual([])
+  const metrics = async () => await (await fetch(new URL('/metrics', await site.broker.console()))).text()
+  const line = 'rookery_sharegroup_jobs_skipped_total{sharegroup="workers",topic="jobs"} 3'
+  await until(async () => (await metrics()).includes(line), 'the metric counts them')
+})

@@ -1,0 +1,33 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { expect, test } from 'vitest'
+import { maxPendingConnections } from '../../../../src/control-plane/rpc/connections.ts'
+import { loadGrpcNetwork } from '../../../../src/control-plane/rpc/index.ts'
+import { until } from '../../../support/condition.ts'
+
+test('silent connections are limited, and keep neither an admitted node nor a new one out', async () => {
+  const network = await loadGrpcNetwork(undefined)
+  const refusals: string[] = []
+  const listener = await network.listen(
+    { host: '127.0.0.1', port: 0 },
+    {
+      call: async (_method, request) => request,
+      stream: () => ({ onMessage() {}, onClose() {} }),
+      onRefused: (_remote, reason) => void refusals.push(reason),
+    },
+  )
+  const address = { host: '127.0.0.1', port: listener.port }
+  const [early, late] = [network.connect(address), network.connect(address)]
+  await early.call('Ask', Buffer.from('a'), 60_000)
+  const silent = Array.from({ length: maxPendingConnections + 20 }, () => connect(address).on('error', () => undefined))
+  try {
+    await Promise.all(silent.map((socket) => once(socket.resume(), 'connect')))
+    await until(() => silent.filter(({ closed }) => closed).length >= 20, 'the oldest are closed')
+    expect(refusals).toEqual(Array(20).fill('More than 128 connections have not finished their login'))
+    for (const channel of [early, late]) expect(`${await channel.call('Ask', Buffer.from('b'), 60_000)}`).toBe('b')
+  } finally {
+    for (const socket of silent) socket.destroy()
+    for (const channel of [early, late]) channel.close()
+    await listener.close()
+  }
+})

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { connect } from '../../../../src/client.ts'
+import { callConsole } from '../../../support/http/console.ts'
+import { type LoggedBroker, startLoggedBroker } from '../../../support/in-process/logged-broker.ts'
+import { rookeryInProcess } from '../../../support/in-process/rookery-in-process.ts'
+import { RegistryClient } from '../../../support/schemas/registry.ts'
+
+const linesOf = ({ logLines }: LoggedBroker) =>
+  logLines.map(({ fields }) => fields).filter(({ part }) => part === 'audit')
+
+test('the schema registry logs each change with its sender, and no repeated registration', async () => {
+  await using node = await startLoggedBroker({ schemaRegistry: true })
+  const registry = new RegistryClient(node.broker.schemaRegistryUrl, { headers: { 'user-agent': 'deploy' } })
+  for (let i = 0; i < 2; i++) await registry.register('orders-value', { schema: '"string"' })
+  await registry.call('PUT /config', { compatibility: 'NONE' })
+  await registry.call('DELETE /subjects/orders-value')
+  await registry.call('DELETE /subjects/orders-value?permanent=true')
+  const sender = { by: 'ANONYMOUS', address: '127.0.0.1', clientId: 'deploy' }
+  expect(linesOf(node)).toMatchObject([
+    { ...sender, resource: 'subject orders-value', value: { version: 1, id: 1 } },
+    { ...sender, resource: 'registry', value: { compatibility: 'NONE' } },
+    { resource: 'subject orders-value', value: { deleted: 'softly' } },
+    { resource: 'subject orders-value', value: { version: 1, deleted: 'permanently' } },
+  ])
+})
+
+test("a change from the console is logged with the visitor's address", async () => {
+  await using node = await startLoggedBroker({ topics: ['orders'] })
+  await callConsole(await node.broker.console(), 'alterTopic', { topic: 'orders', key: 'retention.ms', value: '5000' })
+  const change = { clientId: 'rookery-console', resource: 'topic orders', value: { 'retention.ms': '5000' } }
+  expect(linesOf(node)).toMatchObject([change, { ...change, by: 'console', address: '127.0.0.1' }])
+})
+
+test('`rookery transactions abort` is logged, and the start of a producer without an open transaction is not', async () => {
+  await using node = await startLoggedBroker({ topics: ['orders'] })
+  const { bootstrapServers } = node.broker
+  await using kafka = await connect({ bootstrapServers })
+  const aborted = kafka.transaction(
+    async ({ send }) => {
+      await send('orders', { value: 1 })
+      expect(linesOf(node)).toEqual([])
+      await rookeryInProcess('transactions', 'abort', 'billing', '--yes', '-b', bootstrapServers)
+    },
+    { id: 'billing' },
+  )
+  await expect(aborted).rejects.toThrow(/fenced/i)
+  expect(linesOf(node)).toMatchObject([
+    { by: 'ANONYMOUS', clientId: 'rookery-cli', resource: 'transactional id billing', value: { result: 'abort' } },
+  ])
+})

@@ -1,0 +1,62 @@
+import { GroupLimits } from '../../../../../src/broker/coordinators/share/group-limits.ts'
+import { LeadershipProofs } from '../../../../../src/broker/replication/index.ts'
+import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
+import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
+import { KeptRecords } from '../../../../../src/client/engine/index.ts'
+import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
+import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
+import { replacing } from '../../../simulator/cluster/replacing.ts'
+import type { PlantedBug } from '../../../simulator/series.ts'
+
+const isKind = (key: Buffer, kind: string) => key.toString('latin1', 1).startsWith(`${kind}:`)
+const without = (changed: object) => () =>
+  replacing(GroupLimits, 'allowance', (allowance, [limits, locks]) => allowance({ ...limits, ...changed }, locks))
+
+export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
+  'a hold counts although its job has freed it': {
+    install: () => replacing(PendingRecords, 'has', (has, [key]) => !isKind(key, 'free') && has(key)),
+    property: 'no job is dropped unless its id was held',
+  },
+  'a hold lasts a second too long': {
+    install: () =>
+      replacing(PendingRecords, 'find', (find, [key]) => {
+        const found = find(key)
+        return found && isKind(key, 'hold') ? { ...found, dueMs: found.dueMs + 1000 } : found
+      }),
+    property: 'no job is dropped unless its id was held',
+  },
+  'an aborted tombstone ends a hold': {
+    install: () =>
+      // The scheduler's own transactions have more records. The loss of those would break another guarantee first.
+      replacing(AbortedRanges, 'find', (find, [batch]) =>
+        'recordCount' in batch && batch.recordCount === 1 ? undefined : find(batch),
+      ),
+    property: 'no duplicates',
+  },
+  'a lookup does not wait for the writes before it': {
+    install: () => replacing(Lookups, 'ask', (ask, [lookups]) => ask(lookups, 0)),
+    property: /^(the last state is returned|a cancelled job does not begin)/,
+  },
+  'a former leader answers lookups': {
+    install: () => replacing(LeadershipProofs, 'prove', () => true),
+    property: /^(the last state is returned|a finished job stays finished)/,
+  },
+  'a job is acknowledged without its result': {
+    install: () => replacing(KeptState, 'storeDone', async () => true),
+    property: 'every job ends',
+  },
+  'a worker looks for a cancellation only while the job runs': {
+    install: () =>
+      replacing(KeptRecords, 'lookUp', (lookUp, [id, names, afterOffset]) => {
+        const isWorkers = names[0]?.startsWith('done:')
+        return lookUp(id, isWorkers ? names.slice(0, 1) : names, afterOffset)
+      }),
+    property: 'a cancelled job does not begin',
+  },
+  'a paused group gets jobs': { install: without({ sharePaused: false }), property: 'pause' },
+  'the limit of running jobs is one too high': {
+    install: without({ sharePartitionMaxRunning: 4 }),
+    property: 'limit of running jobs',
+  },
+  'a job takes no token': { install: () => replacing(GroupLimits, 'onAcquired', () => undefined), property: 'rate' },
+}

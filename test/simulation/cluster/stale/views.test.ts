@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest'
+import { Cluster, UnconfirmedViewError } from '../../../../src/client/engine/index.ts'
+import { onStage } from './stage.ts'
+
+test('of two halves of a cluster, only the one with the controller confirms its view', () =>
+  onStage({ brokerIds: [1, 2, 3, 4], voterIds: [5] }, async (s) => {
+    const confirmAt = async (host: string) => {
+      const { platform } = s.cluster.simulation.host(host)
+      await (await Cluster.connect({ platform, bootstrapServers: host, timeoutMs: 10_000 })).confirmView()
+    }
+    s.network.partition(['n1', 'n2'], ['n3', 'n4', 'n5'])
+    await s.wait(20_000)
+    await expect(confirmAt('n1')).rejects.toThrow(UnconfirmedViewError)
+    await confirmAt('n3')
+  }))
