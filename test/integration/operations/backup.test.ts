@@ -325,12 +325,33 @@ test('startBroker({ restore }) opens a backup of format 1, however old its recor
   await expect(startBroker({ restore: fixture, security: {} })).rejects.toThrow('restore cannot be used with')
 })
 
-test('a backup of 0.12 restores, with a warning for the compacted partition in which it met a gap', async () => {
-  await using folder = await temporaryFolder()
-  await cp(new URL('../../fixtures/backup-0.12', import.meta.url), folder.path, { recursive: true })
-  const storedAt = new Date('2027-01-04T10:01:09Z')
+/** A checkout gives files its own time, and a restore reads when they were stored. */
+async function copyOfFixture(name: string, storedAt: Date) {
+  const folder = await temporaryFolder()
+  await cp(new URL(`../../fixtures/${name}`, import.meta.url), folder.path, { recursive: true })
   for (const file of globSync('**/*.{json,slice}', { cwd: folder.path }))
     await utimes(join(folder.path, file), storedAt, storedAt)
+  return folder
+}
+
+test('a backup of 0.13 restores with all its keys, and still has the records that its cluster lost', async () => {
+  await using folder = await copyOfFixture('backup-0.13', new Date('2027-01-04T12:42:08Z'))
+  await using latest = await startBroker()
+  const restored = await rookeryInProcess('restore', '--from', folder.path, '-b', latest.bootstrapServers)
+  const output = restored.stdout + restored.stderr
+  expect(output).toContain('--until 2027-01-04T12:42:07.505Z')
+  expect(output).not.toContain('Keys may be missing')
+  expect(await contents(latest)).toEqual(['0 latte', '1 tea'])
+  expect(await contents(latest, 'prices')).toEqual(['1 3', '2 4', '3 5'])
+
+  await using earlier = await startBroker()
+  const beforeLoss = ['--until', '2027-01-04T12:42:07.505Z']
+  await rookeryInProcess('restore', '--from', folder.path, ...beforeLoss, '-b', earlier.bootstrapServers)
+  expect(await contents(earlier)).toEqual(['0 lost'])
+})
+
+test('a backup of 0.12 restores, with a warning for the compacted partition in which it met a gap', async () => {
+  await using folder = await copyOfFixture('backup-0.12', new Date('2027-01-04T10:01:09Z'))
   await using target = await startBroker()
   const { code, stdout } = await rookeryInProcess('restore', '--from', folder.path, '-b', target.bootstrapServers)
   expect([code, stdout.match(/^Keys may be missing in \S+/gm)]).toEqual([0, ['Keys may be missing in prices-0']])
