@@ -19,7 +19,6 @@ import {
   saslKeys,
   topicKeys,
 } from '../src/foundation/config/index.ts'
-import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 import { surfaceLists } from './surface/lists.ts'
 
 /** Whole files, by their path from the root. */
@@ -30,7 +29,6 @@ export function generatedFiles(): Record<string, string> {
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'README.md': measured('headline', 'failover'),
   'bench/README.md': measured('more-rates', 'all-cloud', 'clients', 'all-start'),
-  'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
     'security-options': members('Option', 'security-options.ts', 'SecurityOptions'),
@@ -54,10 +52,12 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'docs/reference/metrics.md': { metrics },
   'docs/reference/settings.md': {
     defaults,
-    broker: brokerSettings,
+    broker: () => brokerSettings(false),
+    live: () => brokerSettings(true),
     logins,
     topic: topicSettings,
     group: groupSettings,
+    'group-limits': groupLimits,
   },
 }
 
@@ -101,7 +101,8 @@ function members(title: string, file: string, name: string): () => string {
 
 function apis(): string {
   const rows = servedApis.map(({ api, versions: { min, max, advertisedMin } }) => {
-    const versions = advertisedMin === undefined ? `${min} to ${max}` : `${min} to ${max}; listed from ${advertisedMin}`
+    const range = min === max ? String(min) : `${min} to ${max}`
+    const versions = advertisedMin === undefined ? range : `${range}; listed from ${advertisedMin}`
     return [api.name, String(api.key), versions]
   })
   return table(['API', 'Key', 'Versions'], rows)
@@ -143,23 +144,40 @@ function logins(): string {
   return table(['Key', 'Default', 'Meaning'], rows)
 }
 
-function brokerSettings(): string {
-  const rows = sortedByName(Object.values(brokerKeys)).map((key) => {
+function brokerSettings(isLive: boolean): string {
+  const keys = sortedByName(Object.values(brokerKeys)).filter(
+    (key) => key.dynamic === isLive && !isOnlyInherited(key) && !isGroupLimit(key),
+  )
+  const rows = keys.map((key) => {
     const onSingleNode =
       key.singleNodeDefaultText === null ? '' : `; ${code(key.singleNodeDefaultText)} on a single node`
-    const meaning = meaningOf({ ...key, documentation: pointerToSameText(key) ?? key.documentation })
-    return [code(key.name), code(key.defaultText || null) + onSingleNode, key.dynamic ? 'yes' : '', ...meaning]
+    return [code(key.name), code(key.defaultText || null) + onSingleNode, ...meaningOf(key)]
   })
-  return table(['Key', 'Default', 'Live', 'Values', 'Meaning'], rows)
+  return table(['Key', 'Default', 'Values', 'Meaning'], rows)
 }
 
-/** Links to the topic or group setting that inherits a broker key, if the page would otherwise repeat its text. */
-function pointerToSameText({ name, documentation }: AnyKey): string | undefined {
-  const alike = (keys: readonly AnyKey[]) => keys.filter((key) => key.documentation === documentation)
-  const ofTopic = alike(Object.values(topicKeys)).find((key) => brokerSynonymsOf(key)[0]?.name === name)
-  if (ofTopic !== undefined) return `Each topic's default [${code(ofTopic.name)}](#topic)`
-  const ofGroup = alike(Object.values(groupKeys)).find((key) => `group.${key.name}` === name)
-  return ofGroup && `Each group's default [${code(ofGroup.name)}](#group)`
+/**
+ * True if the row of the topic or group setting that inherits this broker key says everything about it.
+ * The page states once that such a key is live for topics, and read at the start for groups.
+ */
+function isOnlyInherited({ name, documentation, defaultText, dynamic }: AnyKey): boolean {
+  const alike = (keys: readonly AnyKey[]) =>
+    keys.filter((key) => key.documentation === documentation && key.defaultText === defaultText)
+  return dynamic
+    ? alike(Object.values(topicKeys)).some((key) => brokerSynonymsOf(key)[0]?.name === name)
+    : alike(Object.values(groupKeys)).some((key) => `group.${key.name}` === name)
+}
+
+function isGroupLimit({ documentation }: AnyKey): boolean {
+  return /^The (?:minimum|maximum) for a group's \S+$/.test(documentation)
+}
+
+function groupLimits(): string {
+  const keys = sortedByName(Object.values(brokerKeys)).filter(isGroupLimit)
+  return table(
+    ['Key', 'Default'],
+    keys.map(({ name, defaultText }) => [code(name), code(defaultText)]),
+  )
 }
 
 function topicSettings(): string {
@@ -183,27 +201,30 @@ function sortedByName(keys: readonly AnyKey[]): AnyKey[] {
   return keys.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** The allowed values, without the limits of the number's type, and the documentation. */
+/** The allowed values, without those that follow from the type, and the documentation. */
 function meaningOf({ allowed, documentation }: AnyKey): string[] {
   const values = allowed
     .replace(/ to (2147483647|9223372036854775807|1\.79\d+e\+308)\b/, '')
     .replace(/ from -(2147483648|9223372036854775808|1\.79\d+e\+308)\b/, '')
     .replace(/^a whole number (?:from (?=-?\d+ to )|(?=from ))/, '')
     .replace('a comma-separated list', 'a list')
+    .replace(/^(?:true or false|a string)$| of texts|, without duplicates/g, '')
     .replaceAll(/ or (?=\S+ or )/g, ', ')
   return [values, documentation].map((text) => text.replace(/[|<*]/g, '\\$&'))
 }
 
 function metrics(): string {
   const sections = Object.entries(metricSections).map(([heading, declared]) => {
-    const rows = declared.map(({ name, type, labels, meaning }) => [code(name), type, labels.join(', '), meaning])
-    return `## ${heading}\n\n${table(['Metric', 'Type', 'Labels', 'Meaning'], rows)}`
+    const rows = declared.map(({ name, type, labels, meaning }) => {
+      const isTypeInName = type === (name.endsWith('_total') ? 'counter' : 'gauge')
+      return [
+        code(labels.length === 0 ? name : `${name}{${labels.join(', ')}}`),
+        isTypeInName ? meaning : `${meaning} A ${type}.`,
+      ]
+    })
+    return `## ${heading}\n\n${table(['Metric', 'Meaning'], rows)}`
   })
   return sections.join('\n')
-}
-
-function differences(): string {
-  return acceptedDifferences.map(({ title, reason }) => `- **${title}**: ${reason}.\n`).join('')
 }
 
 function code(text: string | null): string {

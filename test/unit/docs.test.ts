@@ -20,7 +20,7 @@ const stubs = ['docs/operating.md', 'docs/reference/client.md']
 const initFiles = ['operator/deploys.txt', 'files.txt', 'install.sh', 'users.txt']
 
 describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
-  test('has what the code says of APIs, commands, defaults and accepted differences; `npm run docs` writes it anew', () => {
+  test('has what the code says of APIs, commands, settings and metrics; `npm run docs` writes it anew', () => {
     expect(text).toBe(withGeneratedParts(name, text))
   })
 
