@@ -14,14 +14,14 @@ imagePullSecrets: []
 brokers:
   # Drain the last brokers before you lower it. A single node also needs `controllers.count: 1`.
   count: 3
-  # To raise it later, follow "Enlarge the volumes" in docs/cluster.md.
+  # To raise it later, follow docs/runbooks/enlarge-volumes.md.
   storage: 20Gi
   # No limits: throttling delays heartbeats, and the page cache counts as the container's memory.
   resources:
     requests: { cpu: 500m, memory: 1Gi }
 
 # Fits each node's memory budget to its `resources.requests.memory`. Otherwise a pod without a memory limit plans with the memory of
-# its whole machine, and may be evicted before any alert. Turn it on at the install, and later only as docs/cluster.md says.
+# its whole machine, and may be evicted before any alert. Turn it on at the install, and later only as docs/reference/memory.md says.
 fitMemoryToRequest: false
 
 controllers:

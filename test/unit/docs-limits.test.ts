@@ -12,11 +12,8 @@ const mib = 1024 * 1024
 /** By the beginning of a row: the file under src/, and the constant. */
 const constants: Readonly<Record<string, string>> = {
   'Elements in all lists': 'foundation/protocol/encoding/reader.ts maxElements',
-  'Elements other than numbers': 'foundation/protocol/encoding/reader.ts freeObjects',
   'One string': 'foundation/protocol/encoding/reader.ts maxStringBytes',
-  'Elements of a request that each': 'broker/api/limits/long-names.ts maxLongNames',
-  'Such elements whose names': 'broker/api/limits/long-names.ts maxAlikeNames',
-  'Such elements with one beginning': 'broker/api/limits/long-names.ts maxAlikeInGroupApis',
+  'Names of over': 'broker/api/limits/long-names.ts maxLongNames',
   'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
   'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
   'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',
@@ -24,11 +21,6 @@ const constants: Readonly<Record<string, string>> = {
   'Names and values': 'control-plane/controller/entry-size.ts maxTextBytesPerRequest',
   'A pattern of a subscription': 'broker/coordinators/group/consumer/topic-patterns.ts maxPatternSize',
   'A pattern of ListTransactions': 'broker/api/handlers/list-transactions.ts maxPatternSize',
-  'Ranges outside ASCII': 'broker/coordinators/group/client-pattern.ts maxFoldedRanges',
-  'The size of that pattern': 'broker/api/handlers/list-transactions.ts maxMatchSteps',
-  'Compiled patterns': 'broker/coordinators/group/consumer/topic-patterns.ts maxPatternCacheBytes',
-  'Unknown partitions': 'broker/coordinators/share/share-consumers.ts maxUnknownPartitions',
-  'Acknowledgement types': 'broker/coordinators/share/share-consumers.ts maxAcknowledgeTypes',
   'A decompressed batch, if': 'foundation/protocol/compression/unpack-limits.ts maxUnpackedBytes',
   'A decompressed batch in the commands': 'foundation/protocol/compression/unpack-limits.ts maxConsumedBatchBytes',
   'A decompressed batch in the console': 'broker/http/console/api/gentle-reader.ts maxUnpackedBytes',
@@ -38,10 +30,6 @@ const constants: Readonly<Record<string, string>> = {
   'The body of a request to the registry': 'broker/schema-registry/server.ts maxBodyBytes',
   'JSON values': 'foundation/base/json-limits.ts maxJsonValues',
   'Calls that the console': 'broker/http/console/console-routes.ts maxRunningCalls',
-  'Unanswered requests of one connection to the HTTP': 'broker/http/http-listener.ts maxUnansweredRequests',
-  'Unanswered requests of one connection to the registry': 'broker/schema-registry/server.ts maxUnsentPerConnection',
-  'The bodies of all': 'broker/schema-registry/server.ts maxHeldBytes',
-  'Responses of the registry': 'broker/schema-registry/server.ts maxUnsentBytes',
   "Connections to the controller's": 'control-plane/rpc/connections.ts maxPendingConnections',
 }
 

@@ -90,7 +90,10 @@ export interface ConsumerStatus {
    * `stopped` also follows a failure. A worker is never `paused` or `rebalancing`.
    */
   readonly state: 'running' | 'paused' | 'rebalancing' | 'disconnected' | 'stopping' | 'stopped'
-  /** The sum of the partitions' lags, as far as they are known. Null in place of 0 while one is unknown, or the state is `disconnected`. */
+  /**
+   * The sum of the partitions' known lags. A lag of 0 means that all work is done. So if the sum is 0, but a partition's
+   * lag is unknown or the state is `disconnected`, this is null.
+   */
   readonly lag: number | null
   /** The partitions of this consumer, or all partitions of a worker's topics. */
   readonly partitions: readonly PartitionStatus[]
@@ -103,6 +106,9 @@ export interface PartitionStatus {
   readonly partition: number
   /** The first unfinished record. Null until it is known. */
   readonly offset: number | null
-  /** A consumer's offsets from `offset` to the partition's end, or the unfinished jobs of a worker's group. Null until it is known, and in place of 0 while the partition cannot be read. */
+  /**
+   * A consumer's offsets from `offset` to the partition's end, or the unfinished jobs of a worker's group.
+   * Null until it is known. While the partition cannot be read, new records would go unseen, so a lag of 0 becomes null.
+   */
   readonly lag: number | null
 }

@@ -31,21 +31,12 @@ export const guarantees = {
   },
   'restore-until': {
     title: '[A restore to a time](../backup-and-move.md#undo-a-mistake)',
-    records: {
-      mayLose:
-        'records written after that time. In a topic that the restore names, the loss may begin at the last snapshot before that time',
-    },
-    groups: {
-      mayRepeat: 'their work since that snapshot. In a topic that was created again since then, they start over',
-    },
-    jobs: {
-      mayLose: 'the jobs in those records',
-      mayRepeat: 'jobs as groups repeat work',
-    },
+    records: { mayLose: 'records written after the *cut*, which is explained below' },
+    groups: { mayRepeat: 'their work since the last snapshot before that time' },
+    jobs: { mayLose: 'jobs added after the cut', mayRepeat: 'jobs finished since that snapshot' },
     schedules: {
-      mayLose:
-        'jobs that were added in those records. If the loss begins at the snapshot, the jobs delivered between it and that time may go too',
-      mayRepeat: 'jobs as groups repeat work',
+      mayLose: 'jobs added after the cut, and jobs delivered between the cut and that time',
+      mayRepeat: 'jobs delivered since that snapshot',
     },
   },
   move: { title: '[A planned move](../backup-and-move.md#a-planned-move)', ...keepsAll },
@@ -56,7 +47,7 @@ export const guarantees = {
     ...keepsAll,
     jobs: { mayLose: 'the unfinished jobs of the deleted topic, and jobs for which a worker reports `JOBS_SKIPPED`' },
     schedules: {
-      mayLose: "scheduled jobs that had been delivered to the queue's topic, in the same cases as other jobs",
+      mayLose: 'jobs that had become due, like any other job',
     },
   },
 } as const satisfies Record<string, Row>
