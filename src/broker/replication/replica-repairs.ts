@@ -207,7 +207,8 @@ export class ReplicaRepairs {
     const conflict = partition.following?.conflict
     if (conflict !== undefined && mayReport) return logReport(partition.log, conflict)
     if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
-    return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))
+    const role = { isFollower: image.leader !== localId }
+    return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index, role))
   }
 
   async #repair(watched: Watched, replica: HostedReplica, damage: LogDamage): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
 import type { KnownOffsets } from './directory/known-offsets.ts'
-import type { DoubtReason } from './directory/replica-marks.ts'
+import type { CutTransaction, DoubtReason } from './directory/replica-marks.ts'
 import type { LogEnvironment } from './environment.ts'
 
 export interface LoadOptions extends KnownOffsets {
@@ -15,4 +15,8 @@ export interface LoadOptions extends KnownOffsets {
   readonly checkFrom?: Offset | undefined
   /** Called before anything is cut or removed, if records from `endOffset` on may be lost. For `gapOffset`, see `CheckedSegment`. */
   doubt(reason: DoubtReason, endOffset: Offset, gapOffset?: Offset): Promise<void>
+  /** The log may have acknowledged records before it synced them. */
+  readonly skipsSyncs: boolean
+  /** Called before anything is cut or removed, with the transactions that the records below `endOffset` leave open. */
+  noteCut(transactions: readonly CutTransaction[], endOffset: Offset): Promise<void>
 }

@@ -83,7 +83,7 @@ export class LocalLog implements PartitionLog {
   readonly #flusher: Flusher
   readonly #health: LogHealth
   readonly #remover: LogRemover
-  readonly #cutTransactions: readonly CutTransaction[] | undefined
+  #cutTransactions: readonly CutTransaction[] | undefined
   /** Undefined for a log that was never tiered. */
   usedTiering: LogTiering | undefined
   isCatchingUp: boolean = false
@@ -399,6 +399,10 @@ export class LocalLog implements PartitionLog {
   assignEpochStart(leaderEpoch: LeaderEpoch): void {
     if (leaderEpoch > this.latestEpoch) this.#logState.epochs.assign(leaderEpoch, this.logEndOffset)
     if (this.#cutTransactions !== undefined) this.#leaderAppends.endCutTransactions(this.#cutTransactions, leaderEpoch)
+  }
+
+  forgetCutTransactions(): void {
+    this.#cutTransactions = undefined
   }
 
   endOffsetForEpoch(leaderEpoch: LeaderEpoch): { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset } {

@@ -338,9 +338,13 @@ export class DirectoryLogManager implements LogManager {
     return this.#integrity.isInDoubt(partitionName(topic, partition))
   }
 
-  async clearDoubt(topic: string, partition: number): Promise<void> {
+  async clearDoubt(
+    topic: string,
+    partition: number,
+    { isFollower = false }: { isFollower?: boolean } = {},
+  ): Promise<void> {
     const name = partitionName(topic, partition)
-    if (this.#integrity.isInDoubt(name)) await this.#inTurn(name, () => this.#integrity.clearDoubt(name))
+    if (this.#integrity.isInDoubt(name)) await this.#inTurn(name, () => this.#integrity.clearDoubt(name, isFollower))
   }
 
   async settleDoubts(): Promise<void> {

@@ -173,8 +173,11 @@ export interface LogManager {
   integrity(): readonly DirectoryIntegrity[]
   /** True if the replica may have lost records that it acknowledged. That lasts through restarts, until `clearDoubt`. */
   isInDoubt(topic: string, partition: number): boolean
-  /** The replica is in sync. Removes its mark, and those records that `repair` kept and it has again. Throws `StorageError`. */
-  clearDoubt(topic: string, partition: number): Promise<void>
+  /**
+   * The replica is in sync. Removes its mark, and those records that `repair` kept and it has again. A follower also forgets the
+   * markers that it has cut off. Throws `StorageError`.
+   */
+  clearDoubt(topic: string, partition: number, role?: { readonly isFollower?: boolean }): Promise<void>
   /**
    * Call once every replica of the node was given to `getOrCreate`. The doubt of a whole directory passes to those
    * replicas, and the directory is intact from then on. Never rejects.

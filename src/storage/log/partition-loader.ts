@@ -8,7 +8,14 @@ import { checkPartitionEntries } from './directory/foreign-entries.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
 import { moveSegmentsAside } from './integrity/cut-records.ts'
-import { evidenceOfOrphan, evidenceWithoutSegments, type InspectedLog, readInspectedLog } from './integrity/evidence.ts'
+import { transactionsAtCut } from './integrity/cut-transactions.ts'
+import {
+  evidenceOfOrphan,
+  evidenceWithoutSegments,
+  type InspectedLog,
+  readInspectedLog,
+  showsSync,
+} from './integrity/evidence.ts'
 import { gapMarkerBatches, openInSnapshot, planGapMarkers } from './integrity/gap-markers.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { applyRecovery, type InspectedSegment, inspectSegments } from './integrity/recovery.ts'
@@ -50,6 +57,7 @@ export interface LoadedLog {
 
 /** Everything that a load has found out before it changes a file. None of its verdicts is 'damaged'. */
 interface Inspection {
+  readonly log: InspectedLog
   readonly listed: PartitionFiles
   readonly marker: TieringMarker | 'damaged' | undefined
   readonly storedEpochs: readonly EpochEntry[]
@@ -119,7 +127,7 @@ async function inspect(options: LoadOptions, listed: PartitionFiles, all: readon
     throw new DamagedLogError(message, directory, undefined)
   }
   const recovered = segments.length === 0 ? [] : await resumeOrInspect(options, log, segments, epochs)
-  return { listed, marker, storedEpochs, epochs, deleted, segments, orphans, recovered }
+  return { log, listed, marker, storedEpochs, epochs, deleted, segments, orphans, recovered }
 }
 
 async function apply(options: LoadOptions, inspection: Inspection): Promise<LoadedLog> {
@@ -127,6 +135,7 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
   const { files } = environment.platform
   const { listed, marker, storedEpochs, epochs, recovered } = inspection
   let { segments } = inspection
+  await noteLostMarkers(options, inspection)
   await removeOrphans(options, inspection)
   const sound = marker === 'damaged' ? undefined : marker
   const foundOffset = listed.segments[0] ?? -1
@@ -190,6 +199,19 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
   }
   const { highWatermark } = options
   return { segments, logStartOffset, highWatermark, epochs: epochs.entries, producers, snapshotOffset, tiering }
+}
+
+/** The end of the log is about to be cut, or is missing, and may have had markers: see `cut-transactions.ts`. */
+async function noteLostMarkers(options: LoadOptions, { log, segments, recovered }: Inspection): Promise<void> {
+  const [last, active] = [recovered.at(-1), segments.at(-1)]
+  if (active === undefined) return
+  const { baseOffset: segment, sizeBytes: position, endOffset } = active
+  const found = last?.found ?? { segment, position, endOffset, fault: undefined }
+  const formerEnd = Math.max(options.highWatermark, log.listed.snapshots.at(-1) ?? -1)
+  if (last?.verdict !== 'torn' && formerEnd <= found.endOffset) return
+  const isTorn = !options.isClean && !showsSync(log, found, options.skipsSyncs)
+  const transactions = await transactionsAtCut({ log, buffers: options.environment.buffers, found, isTorn })
+  if (transactions.some(({ result }) => result !== 'open')) await options.noteCut(transactions, found.endOffset)
 }
 
 /**

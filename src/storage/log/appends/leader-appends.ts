@@ -59,7 +59,7 @@ export class LeaderAppends {
     return result instanceof Promise ? queue.push(result) : result
   }
 
-  /** Appends the markers that a repair has cut off, before a producer's next transaction can take over their records. */
+  /** Appends the markers that a repair or a start has cut off, before a producer's next transaction can take over their records. */
   endCutTransactions(transactions: readonly CutTransaction[], leaderEpoch: LeaderEpoch): void {
     const { producers } = this.#state
     const { logger, platform } = this.#environment
@@ -82,10 +82,7 @@ export class LeaderAppends {
         if (error instanceof StorageError) return
         throw error
       }
-      logger.warn(
-        { topic, partition, producerId, result },
-        'transaction ended again, because a repair cut off its marker',
-      )
+      logger.warn({ topic, partition, producerId, result }, 'transaction ended again, because its marker was cut off')
     }
   }
 

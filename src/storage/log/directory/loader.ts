@@ -18,7 +18,7 @@ import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
 import { readPartitionMetadata } from './checkpoint-files.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
 import { type CheckpointedOffsets, type KnownOffsets, knownOffsetsOf } from './known-offsets.ts'
-import type { DoubtReason, ReplicaMarks } from './replica-marks.ts'
+import type { CutTransaction, DoubtReason, ReplicaMarks } from './replica-marks.ts'
 import type { OpenReplica, Replicas } from './replicas.ts'
 import type { StrayFolders } from './stray-folders.ts'
 
@@ -212,8 +212,15 @@ export class Loader {
     if (marks.get(name).awaitsRepair) throw new JournalLossError(host.path, name)
     const topicId = await readPartitionMetadata(files, directory)
     const hint = hintFor(name, topicId)
+    const keepsAcknowledged = (endOffset: Offset) => endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)
+    const noteCut = async (transactions: readonly CutTransaction[], endOffset: Offset) => {
+      if (keepsAcknowledged(endOffset)) return
+      marks.doubt(name, 'cut')
+      marks.noteCutTransactions(name, transactions)
+      await this.#saveDoubts()
+    }
     const doubt = async (reason: DoubtReason, endOffset: Offset, gapOffset?: Offset) => {
-      if (endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)) return
+      if (keepsAcknowledged(endOffset)) return
       marks.doubt(name, reason)
       if (gapOffset !== undefined) marks.deferGap(name, gapOffset)
       if (host.isIntact) await this.#saveDoubts()
@@ -236,7 +243,9 @@ export class Loader {
       marks.doubt(name, 'files-missing')
       marks.forgetProgress(name)
     }
-    const loaded = await loadPartition({ ...hint, environment, directory, isClean, checkFrom, doubt })
+    const skipsSyncs = marks.get(name).isUnsynced === true
+    const options = { ...hint, environment, directory, isClean, checkFrom, skipsSyncs, doubt, noteCut }
+    const loaded = await loadPartition(options)
     marks.endCheck(name)
     this.#open(name, topicId, loaded, hint.config, hint.cleanedOffset)
   }

@@ -6,6 +6,9 @@ import type { Logger } from '../../../foundation/telemetry/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment, LogHost } from '../environment.ts'
 import { DamagedLogError, DamagedSegmentError, StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
+import { transactionsAtCut } from '../integrity/cut-transactions.ts'
+import { readInspectedLog } from '../integrity/evidence.ts'
+import type { SoundEnd } from '../integrity/segment-check.ts'
 import { SyncNotes } from '../integrity/sync-notes.ts'
 import { Journal } from '../journal/journal.ts'
 import { replayJournal } from '../journal/replay.ts'
@@ -15,11 +18,12 @@ import { parsePartitionName } from '../own-files.ts'
 import { FolderRemover } from '../removal/folder-remover.ts'
 import { admit, type RemovalTarget, type ReplicaRemoval } from '../removal/removal.ts'
 import type { StrayReason } from '../removal/stray-logs.ts'
+import { PartitionFiles } from '../segments/partition-files.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { brokerEpochOf, directoryFiles } from './directory-files.ts'
 import { hintOf, Loader, maxConcurrentLogs } from './loader.ts'
 import { MoveNotes } from './moving/move-notes.ts'
-import { type Assignment, ReplicaMarks } from './replica-marks.ts'
+import { type Assignment, type CutTransaction, ReplicaMarks } from './replica-marks.ts'
 import { type FaultyReplica, type OpenReplica, Replicas, type ReplicaView } from './replicas.ts'
 import { StrayFolders } from './stray-folders.ts'
 
@@ -236,6 +240,7 @@ export class LogDirectory implements LogHost {
       isLogStartUnverified: fault.offsets.isLogStartUnverified,
     }
     this.marks.doubt(name, 'damaged')
+    if (end !== undefined) this.marks.noteCutTransactions(name, await this.#transactionsAt(name, fault, end))
     await this.marks.save()
     if (!(await this.remover.cutDamaged(name, fault.error))) return 'no-room'
     if (end === undefined) this.#replicas.remove(name)
@@ -246,6 +251,14 @@ export class LogDirectory implements LogHost {
     if (end !== undefined) await this.reload(name)
     this.#environment.probe.repairs.value++
     return undefined
+  }
+
+  async #transactionsAt(name: string, { offsets }: FaultyReplica, found: SoundEnd): Promise<CutTransaction[]> {
+    const { platform, buffers } = this.#environment
+    const folder = join(this.path, name)
+    const known = { ...offsets, logStartOffset: offsets.logStartToStore }
+    const log = await readInspectedLog(platform.files, folder, await PartitionFiles.list(platform.files, folder), known)
+    return await transactionsAtCut({ log, buffers, found, isTorn: false })
   }
 
   /** Opens what is left of a replica that has failed with `RemovedFilesError`. It stays in doubt. */

@@ -51,12 +51,17 @@ export class ReplicaIntegrity {
     return this.#directories.some(({ marks }) => marks.get(name).doubt !== undefined)
   }
 
-  async clearDoubt(name: string): Promise<void> {
+  async clearDoubt(name: string, isFollower: boolean): Promise<void> {
     if (this.#directories.some(({ replicas }) => replicas.fault(name) !== undefined)) return
     const marked = this.#directories.filter(({ marks }) => marks.get(name).doubt !== undefined)
     const repaired = marked.filter(({ marks }) => marks.get(name).doubt === 'damaged')
     for (const { marks } of marked) marks.clearDoubt(name)
     const log = this.#openIn(name)?.replicas.log(name)
+    // A guess of 'abort' would hit a transaction that is still open. A leader needs its notes until its markers are synced.
+    if (isFollower) {
+      for (const { marks } of marked) marks.forgetCutTransactions(name)
+      log?.forgetCutTransactions()
+    }
     for (const directory of marked.filter(({ isOnline }) => isOnline)) {
       if (log !== undefined && repaired.includes(directory))
         await directory.guard(() => releaseDamaged(this.#environment, directory.path, name, log))

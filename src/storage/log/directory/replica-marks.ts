@@ -45,7 +45,7 @@ export interface Assignment {
   readonly leaderEpoch: LeaderEpoch
 }
 
-/** A transaction that has no marker before a repair's cut. See `integrity/cut-transactions.ts`. */
+/** A transaction that has no marker before a cut. See `integrity/cut-transactions.ts`. */
 export interface CutTransaction {
   readonly producerId: ProducerId
   readonly firstOffset: Offset
@@ -139,7 +139,7 @@ export class ReplicaMarks {
     return gapOffset
   }
 
-  /** A repair is about to cut off markers. An earlier attempt had more files to go by, so its results stay. */
+  /** A repair or a start is about to cut off markers. An earlier attempt had more files to go by, so its results stay. */
   noteCutTransactions(name: string, transactions: readonly CutTransaction[]): void {
     const earlier = this.get(name).cutTransactions ?? []
     const isNew = ({ producerId, firstOffset, result }: CutTransaction) =>
@@ -152,6 +152,11 @@ export class ReplicaMarks {
   settleCutTransactions(name: string, stableOffset: Offset): void {
     if (this.get(name).cutTransactions?.every(({ firstOffset }) => firstOffset < stableOffset))
       this.#set(name, { cutTransactions: undefined })
+  }
+
+  /** The replica has caught up with a leader, and so has that leader's markers. */
+  forgetCutTransactions(name: string): void {
+    this.#set(name, { cutTransactions: undefined })
   }
 
   /** Must be durable before the log acknowledges a record that it hasn't synced. */

@@ -1,30 +1,26 @@
 /**
- * The transactions that a repair's cut leaves without their markers.
+ * The transactions that a cut leaves without their markers. `log repair`, a node's own repair and a start all cut logs.
  *
- * Say that a producer writes offset 10, and aborts with a marker at 12. A repair cuts the log at 11. The coordinator has long
- * forgotten that transaction, so the producer's next marker would end it, and that may be a commit. So the repair finds out how
- * each such transaction ended, and notes that in the replica's marks. The replica appends the markers again when it next leads.
- * The repair doesn't append them itself, because the partition may have other replicas with other records at those offsets.
+ * Say that a producer writes offset 10, and aborts with a marker at 12. The log is cut at 11. The coordinator has long
+ * forgotten that transaction, so the producer's next marker would end it, and that may be a commit. So before the cut, we find out
+ * how each such transaction ended, and note that in the replica's marks. The replica appends the markers again when it next leads.
+ * They are not appended at once, because the partition may have other replicas with other records at those offsets. A replica
+ * that catches up with a leader gets that leader's markers, and drops the note.
  *
  * The transaction indexes tell the result if a snapshot behind the cut vouches for them. Otherwise the cut batches are searched
- * for the marker. If damage may hide it, the transaction is aborted: that serves no record that should stay unseen.
+ * for the marker. If damage may hide it, the transaction is aborted: that serves no record that should stay unseen. But a
+ * write that a crash has torn hides nothing, and must abort nothing: the coordinator may be about to commit.
  */
-import { join } from 'node:path'
 import type { Offset, ProducerId } from '../../../foundation/base/index.ts'
 import { type BatchView, batchHeaderBytes, readMarker } from '../../../foundation/protocol/index.ts'
 import type { CutTransaction } from '../directory/replica-marks.ts'
-import { snapshotName } from '../producers/producer-replay.ts'
-import { readProducerSnapshot } from '../producers/producer-snapshot.ts'
-import { readAborted } from '../segments/aborted-file.ts'
-import { AbortedIndex } from '../segments/aborted-index.ts'
 import { scanBatches } from '../segments/batch-scan.ts'
-import { segmentFileName } from '../segments/partition-files.ts'
 import type { ReadBuffers } from '../segments/read-buffers.ts'
 import type { InspectedLog } from './evidence.ts'
-import type { OpenTransaction } from './gap-markers.ts'
+import { type OpenTransaction, openInSnapshot, readAbortedIndex, segmentsWithAborts } from './gap-markers.ts'
 import { nextBatchAfter } from './last-batch.ts'
-import type { PlannedSegment, SegmentBytes } from './planned-segments.ts'
-import type { CheckedSegment } from './segment-check.ts'
+import { type PlannedSegment, planFolder, type SegmentBytes } from './planned-segments.ts'
+import type { SoundEnd } from './segment-check.ts'
 
 /** Every marker has this size. */
 const markerBytes = batchHeaderBytes + 17
@@ -34,6 +30,11 @@ export class TransactionScan {
   readonly #open = new Map<ProducerId, OpenTransaction>()
   /** The last batch counts only once it is known to stay: see `SegmentCheck.visit`. */
   #last: { readonly batch: OpenTransaction; readonly isMarker: boolean } | undefined
+
+  /** `open` has the transactions that are open before the first batch. */
+  constructor(open: readonly OpenTransaction[] = []) {
+    for (const each of open) this.#open.set(each.producerId, each)
+  }
 
   visit(view: BatchView): void {
     this.#settle()
@@ -68,9 +69,56 @@ interface Cut {
   readonly buffers: ReadBuffers
   /** The segment with the cut, and all later ones. */
   readonly segments: readonly PlannedSegment[]
-  readonly found: CheckedSegment
-  /** The cut lies above the recovery point. A marker that a crash tore was not acknowledged, so its coordinator repeats it. */
+  readonly found: CutPoint
+  /** Nothing shows that the cut batches were synced. A marker that a crash tore was not acknowledged, so its coordinator repeats it. */
   readonly isTorn: boolean
+}
+
+type CutPoint = Pick<SoundEnd, 'segment' | 'position' | 'endOffset'>
+
+/** The results for a node's own cut. `log repair` has read the whole log anyway, and calls `resultsOf`. */
+export async function transactionsAtCut(cut: Omit<Cut, 'segments'>): Promise<CutTransaction[]> {
+  const { log, buffers, found, isTorn } = cut
+  const { segments: all } = await planFolder(log.files, buffers, log.directory, [])
+  const segments = all.filter(({ baseOffset }) => baseOffset >= found.segment)
+  const [first] = segments
+  // The usual tail after a power loss is one incomplete batch. It isn't worth a second pass over the segment.
+  if (isTorn && segments.length === 1 && (log.listed.snapshots.at(-1) ?? -1) <= found.endOffset) {
+    if ((await first!.use((file) => nextBatchAfter(file, found.position, first!.sizeBytes))) === undefined) return []
+  }
+  const before = all.filter(({ baseOffset }) => baseOffset <= found.segment)
+  return await resultsOf(await openAt(cut, before), { ...cut, segments })
+}
+
+/** Follows the transactions from the last usable snapshot up to the cut, which lies in the last of `segments`. */
+async function openAt(
+  { log, buffers, found }: Omit<Cut, 'segments'>,
+  segments: readonly PlannedSegment[],
+): Promise<OpenTransaction[]> {
+  let scan = new TransactionScan()
+  let startOffset = 0
+  for (const { baseOffset } of segments.toReversed()) {
+    const open = log.listed.has(baseOffset, 'snapshot') ? await openInSnapshot(log, baseOffset) : undefined
+    // Compaction may have removed the marker of a transaction that was open there.
+    if (open === undefined || (open.length > 0 && baseOffset < log.cleanedOffset)) continue
+    scan = new TransactionScan(open)
+    startOffset = baseOffset
+    break
+  }
+  const visit = (view: BatchView) => {
+    scan.visit(view)
+    return true
+  }
+  for (const { baseOffset, sizeBytes, use } of segments.filter((each) => each.baseOffset >= startOffset)) {
+    const to = baseOffset === found.segment ? found.position : sizeBytes
+    await use((file) => scanBatches({ file, buffers, from: 0, to, verifyCrc: false, visit }))
+  }
+  return scan.openBelow(found.endOffset)
+}
+
+/** True if the cut's segment has nothing behind the cut, so that the records there are missing rather than damaged. */
+function isCutShort({ segments, found }: Cut): boolean {
+  return found.position >= (segments[0]?.sizeBytes ?? 0)
 }
 
 export async function resultsOf(transactions: readonly OpenTransaction[], cut: Cut): Promise<CutTransaction[]> {
@@ -85,23 +133,19 @@ export async function resultsOf(transactions: readonly OpenTransaction[], cut: C
 
 type Results = Map<ProducerId, CutTransaction['result']>
 
-async function resultsByIndexes(open: ReadonlyMap<ProducerId, Offset>, { log, found }: Cut): Promise<Results> {
-  const { files, directory, listed } = log
+async function resultsByIndexes(open: ReadonlyMap<ProducerId, Offset>, cut: Cut): Promise<Results> {
+  const { log, found } = cut
+  const { listed } = log
   const results: Results = new Map()
   const snapshotOffset = listed.snapshots.at(-1) ?? -1
   if (snapshotOffset <= found.endOffset) return results
-  const stillOpen = new Set<ProducerId>()
-  const isSound = await readProducerSnapshot(files, join(directory, snapshotName(snapshotOffset)), (entry) => {
-    const { producerId, currentTxnFirstOffset: firstOffset } = entry
-    if (firstOffset >= 0 && firstOffset < found.endOffset) stillOpen.add(producerId)
-  })
-  if (!isSound) return results
+  const inSnapshot = await openInSnapshot(log, snapshotOffset)
+  if (inSnapshot === undefined) return results
+  const stillOpen = new Set(inSnapshot.flatMap((each) => (each.firstOffset < found.endOffset ? each.producerId : [])))
   for (const producerId of open.keys()) if (!stillOpen.has(producerId)) results.set(producerId, 'commit')
-  const bases = new Set([...listed.offsetsOf('txnindex'), ...listed.offsetsOf('txnsum')])
-  for (const baseOffset of [...bases].filter((base) => base >= found.segment)) {
-    const { bytes, state } = await readAborted(files, join(directory, segmentFileName(baseOffset, '').slice(0, -1)))
-    if (state === 'damaged') return new Map()
-    const index = new AbortedIndex(bytes)
+  for (const segment of segmentsWithAborts(log).filter((base) => base >= found.segment)) {
+    const index = await readAbortedIndex(log, segment)
+    if (index === undefined) return new Map()
     for (let i = index.countBelow(found.endOffset); i < index.count; i++) {
       const { producerId, firstOffset } = index.at(i)
       if (open.has(producerId) && firstOffset < found.endOffset) results.set(producerId, 'abort')
@@ -111,24 +155,29 @@ async function resultsByIndexes(open: ReadonlyMap<ProducerId, Offset>, { log, fo
   const lacksSegment = listed.snapshots.some(
     (at) => at > found.segment && at < snapshotOffset && !listed.has(at, 'log'),
   )
-  const isCutShort = found.fault === undefined
-  return lacksSegment || isCutShort ? new Map([...results].filter(([, result]) => result === 'abort')) : results
+  return lacksSegment || isCutShort(cut) ? new Map([...results].filter(([, result]) => result === 'abort')) : results
 }
 
 async function resultsByMarkers(open: ReadonlyMap<ProducerId, Offset>, cut: Cut): Promise<Results> {
   const { log, buffers, segments, found, isTorn } = cut
   const results: Results = new Map()
   let endOffset = found.endOffset
-  let hasSkipped = found.fault === undefined
+  let hasSkipped = isCutShort(cut)
+  const wroteAfterSkip = new Set<number>()
   const giveUp = () => {
     for (const producerId of open.keys()) if (!results.has(producerId)) results.set(producerId, 'unknown')
   }
   const visit = (view: BatchView) => {
-    if (hasSkipped) giveUp()
+    if (hasSkipped && !isTorn) giveUp()
     endOffset = view.lastOffset + 1
     const marker = readMarker(view)
-    if (marker !== undefined && open.has(marker.producerId) && !results.has(marker.producerId))
-      results.set(marker.producerId, marker.result)
+    if (marker === undefined) {
+      if (hasSkipped && view.isTransactional) wroteAfterSkip.add(view.producerId)
+    } else if (open.has(marker.producerId) && !results.has(marker.producerId)) {
+      // A commit follows the sync of its records. So the skipped bytes were synced too, and may have had an earlier marker.
+      const isUnsure = marker.result === 'commit' && wroteAfterSkip.has(marker.producerId)
+      results.set(marker.producerId, isUnsure ? 'unknown' : marker.result)
+    }
     return results.size < open.size
   }
   for (const { baseOffset, sizeBytes: to, use } of segments) {

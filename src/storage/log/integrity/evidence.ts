@@ -11,7 +11,8 @@ import { localStartOf, readMarker, tieringMarkerFile } from '../tiering/tiering-
 import type { CheckedSegment } from './segment-check.ts'
 import type { Evidence } from './verdicts.ts'
 
-export interface InspectedLog extends Pick<KnownOffsets, 'recoveryPoint' | 'lacksRecoveryPoint' | 'cleanedOffset'> {
+export interface InspectedLog
+  extends Pick<KnownOffsets, 'recoveryPoint' | 'lacksRecoveryPoint' | 'highWatermark' | 'cleanedOffset'> {
   readonly files: Files
   /** The partition's directory. */
   readonly directory: string
@@ -70,6 +71,19 @@ export function evidenceOfOrphan(log: InspectedLog, baseOffset: Offset): Evidenc
 /** The evidence on a log that has no segment at all. */
 export function evidenceWithoutSegments(known: Pick<KnownOffsets, 'recoveryPoint' | 'logStartOffset'>): Evidence {
   return { finding: 'end of log', isSynced: known.recoveryPoint > Math.max(0, known.logStartOffset) }
+}
+
+/**
+ * True if records behind `end` were committed or synced, although the recovery point doesn't say so. A log that `skipsSyncs`
+ * commits first, so its high watermark proves nothing. Nor does a snapshot behind sound batches: a truncation may have left it.
+ */
+export function showsSync(
+  { highWatermark, listed }: InspectedLog,
+  end: Pick<CheckedSegment, 'segment' | 'endOffset' | 'fault'>,
+  skipsSyncs: boolean,
+): boolean {
+  if (!skipsSyncs && highWatermark > end.endOffset) return true
+  return end.fault !== undefined && listed.segments.some((base) => base > end.segment && listed.has(base, 'snapshot'))
 }
 
 /** Compaction takes only synced segments, so its end still vouches for them if the recovery point is lost. */

@@ -52,6 +52,17 @@ export async function openInSnapshot(log: InspectedLog, offset: Offset): Promise
   return isSound ? [...open.values()] : undefined
 }
 
+/** The segments that have a transaction index, or its checksum. Their `.log` files may be lost. */
+export function segmentsWithAborts({ listed }: InspectedLog): Offset[] {
+  return [...new Set([...listed.offsetsOf('txnindex'), ...listed.offsetsOf('txnsum')])].sort((a, b) => a - b)
+}
+
+/** Undefined if the index is damaged. */
+export async function readAbortedIndex(log: InspectedLog, segment: Offset): Promise<AbortedIndex | undefined> {
+  const { bytes, state } = await readAborted(log.files, join(log.directory, segmentFileName(segment, '').slice(0, -1)))
+  return state === 'damaged' ? undefined : new AbortedIndex(bytes)
+}
+
 /** The markers of the transactions that are `open` at the start of a gap and have ended in it, in offset order. */
 export async function planGapMarkers(
   log: InspectedLog,
@@ -59,16 +70,13 @@ export async function planGapMarkers(
   open: readonly OpenTransaction[],
 ): Promise<GapMarker[]> {
   if (open.length === 0) return []
-  const { files, directory, listed } = log
-  const indexed = new Set([...listed.offsetsOf('txnindex'), ...listed.offsetsOf('txnsum')])
-  const lost = [...indexed].filter((base) => base > gap.segment && base < gap.endOffset).sort((a, b) => a - b)
+  const lost = segmentsWithAborts(log).filter((base) => base > gap.segment && base < gap.endOffset)
   const segmentOf = (offset: Offset) => lost.findLast((base) => base <= offset) ?? gap.segment
   const markers = new Map<ProducerId, GapMarker>()
   const taken = new Set<Offset>()
   for (const segment of [gap.segment, ...lost]) {
-    const { bytes, state } = await readAborted(files, join(directory, segmentFileName(segment, '').slice(0, -1)))
-    if (state === 'damaged') return []
-    const index = new AbortedIndex(bytes)
+    const index = await readAbortedIndex(log, segment)
+    if (index === undefined) return []
     for (let i = index.countBelow(gap.startOffset); i < index.countBelow(gap.endOffset); i++) {
       const { producerId, firstOffset, lastOffset: offset } = index.at(i)
       const aborted = firstOffset < gap.startOffset ? open.find((each) => each.producerId === producerId) : undefined

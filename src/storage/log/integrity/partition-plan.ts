@@ -20,6 +20,7 @@ import {
   evidenceWithoutSegments,
   type InspectedLog,
   readInspectedLog,
+  showsSync,
   syncedBelow,
 } from './evidence.ts'
 import { type GapMarker, planGapMarkers } from './gap-markers.ts'
@@ -226,7 +227,9 @@ async function planSegments(
     // Without a recovery point, or with later segments, the tail may be damage. After a damaged journal it was acknowledged.
     if (isTorn && log.lacksRecoveryPoint !== true && cutBytes === sizeBytes - position)
       return [...repairs, { partition, action: 'torn', cause, end, cutBytes }]
-    const open = await resultsOf(transactions.openBelow(endOffset), { log, buffers, segments: rest, found, isTorn })
+    const mayBeTorn = isTorn && !showsSync(log, found, marks.isUnsynced === true)
+    const cut = { log, buffers, segments: rest, found, isTorn: mayBeTorn }
+    const open = await resultsOf(transactions.openBelow(endOffset), cut)
     const syncedOffset = syncedBelow(log)
     return [...repairs, { partition, action: 'cut', cause, end, syncedOffset, cutBytes, transactions: open }]
   }

@@ -3,7 +3,7 @@ import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
 import { BatchView, buildControlBatch, readMarker } from '../../../../../src/foundation/protocol/index.ts'
 import type { PartitionLog } from '../../../../../src/storage/log/index.ts'
 import { DiskStage, oldId } from '../directory/stage.ts'
-import { appended, batchOf, directory, idempotent, type Keys, readAll } from '../support.ts'
+import { appended, batchOf, directory, idempotent, inCluster, type Keys, readAll } from '../support.ts'
 import { readCommitted } from '../transaction-support.ts'
 import { fileOf, kill, lose, plan, repair } from './repair-stage.ts'
 
@@ -111,3 +111,95 @@ test.each([
     expect([values.includes('first-0'), values.includes('second-0')]).toEqual([type === 'commit', true])
   },
 )
+
+describe('a start that cuts a log whose recovery point is lost or outdated', () => {
+  const checkpoints = /recovery-point|sync-notes|replication-offset/
+
+  test.each([
+    ['an abort marker', [plain(), marker('abort')], ['next-0']],
+    ['a commit marker', [plain(), marker('commit'), data('later', 1), marker('abort')], ['first-0', 'next-0']],
+    ['a damaged abort marker', [marker('abort'), data('later', 1), marker('commit')], ['next-0']],
+    ['no marker', [plain(), plain()], ['first-0', 'next-0']],
+    ['a torn marker, which the coordinator repeats,', [marker('commit'), plain()], ['first-0', 'next-0']],
+  ])("and takes %s along, keeps the transaction's result", async (_, rest, values) => {
+    const stage = await stoppedAfter([data('first'), ...rest.map((batch) => Buffer.from(batch))], 'kill')
+    lose(stage, checkpoints)
+    stage.disk.flipBit(fileOf(0), data('first').length + 65)
+    // The result must outlast a crash before the replica leads.
+    await stage.start()
+    kill(stage)
+    expect(await valuesAfterNextCommit(stage)).toEqual(values)
+  })
+
+  test('ends a committed transaction, which would otherwise hang', async () => {
+    const batches = [data('first'), plain(), marker('commit'), plain()]
+    const stage = await stoppedAfter(batches, 'kill', { 'internal.segment.bytes': 120 })
+    lose(stage, checkpoints)
+    lose(stage, /\.snapshot/)
+    stage.disk.flipBit(fileOf(1), 65)
+    await stage.start()
+    const log = await stage.open(oldId)
+    log.assignEpochStart(leaderEpoch)
+    await stage.write(log, 0)
+    expect((await stage.run(readCommitted(log))).map(({ value }) => value)).toEqual(['first-0'])
+  })
+
+  test.each([
+    [1, ['next-0']],
+    [1000, ['first-0', 'next-0']],
+  ])('with flush.messages=%i, and finds committed records missing, serves %j', async (count, values) => {
+    const stage = await stoppedAfter([data('first'), marker('abort')], 'stop', { 'flush.messages': count })
+    await stage.start()
+    kill(stage)
+    lose(stage, /recovery-point|sync-notes|\.snapshot|\.txn/)
+    stage.disk.cutFile(fileOf(0), data('first').length)
+    expect(await valuesAfterNextCommit(stage)).toEqual(values)
+  })
+})
+
+describe("a node's own repair", () => {
+  async function repairedBefore(rest: readonly Buffer[]): Promise<DiskStage> {
+    const stage = await DiskStage.start({ keys: inCluster })
+    await write(stage, await stage.open(oldId), [data('first'), ...rest])
+    kill(stage)
+    stage.disk.flipBit(fileOf(0), data('first').length + 65)
+    await stage.start()
+    expect(stage.logs.damageOf('orders', 0)).toMatchObject({ endOffset: 1 })
+    await stage.run(stage.logs.repair('orders', 0, () => false))
+    return stage
+  }
+
+  test.each([
+    ['abort', ['next-0']],
+    ['commit', ['first-0']],
+  ] as const)(
+    'keeps a cut %s marker for the case that the replica leads before it has caught up',
+    async (type, values) => {
+      const stage = await repairedBefore([plain(), marker(type)])
+      kill(stage)
+      await stage.start()
+      const log = await stage.open(oldId)
+      log.assignEpochStart(leaderEpoch)
+      await write(stage, log, [data('next', 1), marker(type === 'abort' ? 'commit' : 'abort')])
+      expect((await stage.run(readCommitted(log))).map(({ value }) => value)).toEqual(values)
+    },
+  )
+
+  test('aborts nothing once the replica has caught up with a leader whose transaction is still open', async () => {
+    const otherMarker = buildControlBatch({
+      type: 'abort',
+      producerId: 8,
+      producerEpoch: 0,
+      coordinatorEpoch: 3,
+      timestamp: 1,
+    })
+    const stage = await repairedBefore([otherMarker, plain()])
+    expect(stage.filesWith(/ending=7@0@unknown/)).toHaveLength(1)
+    await stage.run(stage.logs.clearDoubt('orders', 0, { isFollower: true }))
+    expect(stage.filesWith(/ending=/)).toEqual([])
+    const log = await stage.open(oldId)
+    log.assignEpochStart(leaderEpoch)
+    await write(stage, log, [marker('commit')])
+    expect((await stage.run(readCommitted(log))).map(({ value }) => value)).toEqual(['first-0'])
+  })
+})
