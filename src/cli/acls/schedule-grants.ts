@@ -2,9 +2,9 @@
 
 import { listAcls } from '../../client/engine/admin/acls/index.ts'
 import { type Cluster, RequestRefusedError } from '../../client/engine/index.ts'
-import { messageOf, nameText, RookeryError } from '../../foundation/base/index.ts'
+import { messageOf, nameText, RookeryError, someOf } from '../../foundation/base/index.ts'
 import { type Acl, aclCovers, aclPatternOf, ErrorCode } from '../../foundation/protocol/index.ts'
-import { scheduleTargets, writersIn } from '../../operations/writers/index.ts'
+import { readSchedules, writersIn } from '../../operations/writers/index.ts'
 import { note } from '../terminal/output.ts'
 
 interface Schedule {
@@ -57,7 +57,9 @@ function storedText({ topic, target }: Schedule): string {
 /** The command's own work must not fail for this. */
 async function findSchedules(cluster: Cluster): Promise<Schedule[]> {
   try {
-    const targets = await scheduleTargets(cluster)
+    const { targets, unread } = await readSchedules(cluster)
+    if (unread.length > 0)
+      note(`Schedule topics were not checked among ${someOf(unread)}: this user cannot read their settings`)
     const acls = targets.size === 0 ? [] : await listAcls(cluster, [{ resourceType: 'topic' }])
     const principalsIn = (some: readonly Acl[]) => [...new Set(writersIn(some).map(({ principal }) => principal))]
     return Array.from(targets, ([topic, target]) => {

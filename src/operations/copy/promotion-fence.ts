@@ -17,7 +17,10 @@ export function promotionFence(target: Cluster, lastState: 'following' | 'promot
     if (nowMs >= checked.untilMs) checked = { topics: new Set(), untilMs: nowMs + checkedForMs }
     const passed = checked.topics
     const unchecked = topics.filter((topic) => !passed.has(topic))
-    for (const { topic, own } of await describeTopicSettings(target, unchecked, [key])) {
+    for (const { topic, errorCode, errorMessage, own } of await describeTopicSettings(target, unchecked, [key])) {
+      // A state that may not be read can be any. A missing topic has none, and the write reports that itself.
+      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
       if (isPastMirrorState(own.get(key), lastState))
         expectNoError(`Copy of ${topic}`, ErrorCode.FENCED_STATE_EPOCH, 'Another command has begun its promotion')
       passed.add(topic)

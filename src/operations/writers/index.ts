@@ -5,8 +5,8 @@
 
 import { type Cluster, describeTopicSettings, type FailedJob, type LetterCheck } from '../../client/engine/index.ts'
 import { isLegalTopicName, nameText, someOf } from '../../foundation/base/index.ts'
-import { scheduleTargetOf } from '../../foundation/config/index.ts'
-import type { Acl } from '../../foundation/protocol/index.ts'
+import { isInternalTopic, scheduleTargetOf } from '../../foundation/config/index.ts'
+import { type Acl, ErrorCode } from '../../foundation/protocol/index.ts'
 import { everyone, Grants } from './grants.ts'
 
 export { Grants }
@@ -22,20 +22,24 @@ export type OutsiderCheck = (topic: string, target: string) => Promise<boolean>
 /** The check reads the ACLs once, when it first compares two different topics. */
 export function outsiderCheckOf(cluster: Cluster, onWarning?: (text: string) => void): OutsiderCheck {
   let readingGrants: Promise<Grants | undefined> | undefined
-  let readingSchedules: Promise<ReadonlyMap<string, string>> | undefined
+  let readingSchedules: Promise<Schedules> | undefined
   const warnings = new Set<string>()
+  const warnOnce = (text: string) => {
+    if (!warnings.has(text)) onWarning?.(text)
+    warnings.add(text)
+  }
   return async (topic, target) => {
     if (topic === target) return false
     readingGrants ??= Grants.read(cluster)
     const grants = await readingGrants
-    if (grants === undefined) {
-      const text = uncheckedText(`whether somebody can write to ${topic} but not to ${target}`)
-      if (!warnings.has(text)) onWarning?.(text)
-      warnings.add(text)
-    }
+    if (grants === undefined) warnOnce(uncheckedText(`whether somebody can write to ${topic} but not to ${target}`))
     if (!grants?.settings.isEnabled) return false
-    readingSchedules ??= scheduleTargets(cluster)
-    return outsidersOf(grants, await readingSchedules, topic, target).length > 0
+    readingSchedules ??= readSchedules(cluster)
+    const schedules = await readingSchedules
+    if (outsidersOf(grants, schedules.targets, topic, target).length > 0) return true
+    const unread = unreadText(grants, schedules, topic, target)
+    if (unread !== undefined) warnOnce(unread)
+    return false
   }
 }
 
@@ -56,15 +60,33 @@ function outsidersOf(grants: Grants, schedules: ReadonlyMap<string, string>, top
   return [...new Set(outsiders)].filter((principal) => !superUsers.includes(principal))
 }
 
-/** The target of each schedule topic whose settings the user may read. */
-export async function scheduleTargets(cluster: Cluster): Promise<ReadonlyMap<string, string>> {
+/** A warning if there would be outsiders, should one of the topics with unreadable settings be a schedule topic of `topic`. */
+function unreadText(grants: Grants, { unread }: Schedules, topic: string, target: string): string | undefined {
+  const suspects = unread.filter(
+    (name) => name !== topic && outsidersOf(grants, new Map([[name, topic]]), topic, target).length > 0,
+  )
+  if (suspects.length === 0) return undefined
+  const question = `whether somebody can write to ${topic} through a schedule topic, but not to ${target}`
+  return `It could not be checked ${question}, because this user cannot read the settings of ${someOf(suspects)}`
+}
+
+interface Schedules {
+  /** The target of each schedule topic. */
+  readonly targets: ReadonlyMap<string, string>
+  /** The topics whose settings the user may not read. Any of them may be a schedule topic. */
+  readonly unread: readonly string[]
+}
+
+export async function readSchedules(cluster: Cluster): Promise<Schedules> {
   const names = (await cluster.allTopics()).map(({ name }) => name)
   const targets = new Map<string, string>()
-  for (const { topic, own } of await describeTopicSettings(cluster, names, ['schedule.target'])) {
+  const unread: string[] = []
+  for (const { topic, errorCode, own } of await describeTopicSettings(cluster, names, ['schedule.target'])) {
+    if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && !isInternalTopic(topic)) unread.push(topic)
     const target = scheduleTargetOf(own)
     if (target !== undefined) targets.set(topic, target)
   }
-  return targets
+  return { targets, unread }
 }
 
 /** The ACLs among those of one topic that allow Write, and that no DENY cancels. */
@@ -88,8 +110,8 @@ interface RetryRisk {
   readonly check: LetterCheck
   /** Set if somebody could choose records for a topic without having Write on it. The operator must then agree. */
   readonly warning: string | undefined
-  /** Set if the ACLs could not be read. The retry goes on without a question. */
-  readonly unchecked?: string
+  /** Set if the ACLs, or the settings of possible schedule topics, could not be read. The retry goes on without a question. */
+  readonly unchecked?: string | undefined
 }
 
 export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<RetryRisk> {
@@ -105,19 +127,24 @@ export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]):
     }
   }
   if (!grants.settings.isEnabled) return { check: 'none', warning: undefined }
-  const schedules = await scheduleTargets(cluster)
+  const schedules = await readSchedules(cluster)
   const warnings: string[] = []
+  const unread: string[] = []
   let check: LetterCheck = 'if-present'
   for (const target of targets) {
     const { topic } = jobs[0]!.letter
-    const outsiders = outsidersOf(grants, schedules, topic, target)
+    const outsiders = outsidersOf(grants, schedules.targets, topic, target)
     if (outsiders.length > 0 || mayBeRevoked(grants, topic, target)) check = 'always'
-    if (outsiders.length === 0) continue
+    if (outsiders.length === 0) {
+      const text = unreadText(grants, schedules, topic, target)
+      if (text !== undefined) unread.push(text)
+      continue
+    }
     warnings.push(
       `${nameText(someOf(outsiders))} can write to ${topic} but not to ${target}, and may have chosen which records of ${target} are repeated`,
     )
   }
-  return { check, warning: warnings.join('. ') || undefined }
+  return { check, warning: warnings.join('. ') || undefined, unchecked: unread.join('. ') || undefined }
 }
 
 /** True if ACLs name no writer of the letters, though they protect the target. The writer's ACL may just have been deleted. */

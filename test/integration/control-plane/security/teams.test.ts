@@ -113,6 +113,16 @@ describe('a retry', () => {
     expect(await values('blue-pay')).toEqual(['first', 'second'])
   })
 
+  test('says that a topic whose settings it may not read could be a schedule topic of the letters', async () => {
+    const { admin, blue, writeLetter } = await withQueue('blue')
+    await writeLetter(0, 'first')
+    await admin.run('acls add --user blue --cluster --allow describe,describe-configs')
+    expect(await blue.run('queues retry blue-jobs')).not.toContain('could not be checked')
+    await admin.run('acls add --user blue --topic red-news --allow describe')
+    expect(await blue.run('queues retry blue-jobs')).toContain('this user cannot read the settings of red-news')
+    expect(await blue.run('acls list --topic blue-pay')).toContain('Schedule topics were not checked among red-news')
+  })
+
   test.each(['admin', 'blue'] as const)(
     'by %s within one team asks nothing, and brings back deleted records in order',
     async (user) => {
