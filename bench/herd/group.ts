@@ -1,4 +1,4 @@
-/** A consumer group as the events of herd.ts see it, whoever coordinates it. */
+/** A consumer group as the events of `index.ts` see it, whoever coordinates it. */
 
 export interface Groups extends AsyncDisposable {
   /** A new group on a topic of its own. */

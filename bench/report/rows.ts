@@ -77,9 +77,9 @@ export function readRows<Stored extends Row<unknown> = Row>(
 
 /** Each row replaces the stored one of the same case and system. An interrupted write leaves the old file. */
 export function storeRows(path: string, rows: readonly Row[]): void {
-  const byTurn = new Map([...readRows(path), ...rows].map((row) => [`${row.case}\n${row.system}`, row]))
+  const byCaseAndSystem = new Map([...readRows(path), ...rows].map((row) => [`${row.case}\n${row.system}`, row]))
   mkdirSync(dirname(path), { recursive: true })
-  writeFileSync(`${path}.tmp`, [...byTurn.values()].map(lineOf).join(''))
+  writeFileSync(`${path}.tmp`, [...byCaseAndSystem.values()].map(lineOf).join(''))
   renameSync(`${path}.tmp`, path)
 }
 

@@ -51,10 +51,10 @@ export class Projects {
   async gitUrl({ needsGitHost }: PackageManager): Promise<string> {
     const repository = join(this.#folder, `${this.#count++}-rookery.git`)
     await this.run(this.#folder, 'git', ['init', '--bare', repository])
-    const topicPartitions = ['--git-dir', repository, '--work-tree', root]
+    const directories = ['--git-dir', repository, '--work-tree', root]
     const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
-    await this.run(root, 'git', [...topicPartitions, 'add', '--all'])
-    await this.run(root, 'git', [...topicPartitions, ...author, 'commit', '--no-gpg-sign', '--message', 'test'])
+    await this.run(root, 'git', [...directories, 'add', '--all'])
+    await this.run(root, 'git', [...directories, ...author, 'commit', '--no-gpg-sign', '--message', 'test'])
     return `git+${needsGitHost === true ? gitHost + basename(repository) : pathToFileURL(repository).href}`
   }
 

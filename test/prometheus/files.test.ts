@@ -69,7 +69,7 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
 }
 
 describeWithPeer('prometheus', 'promtool', () => {
-  // Debian's build lacks Kubernetes discovery. scrape.test.ts runs kubernetes.yml without it.
+  // Debian's build lacks Kubernetes discovery. scrape.long.test.ts runs kubernetes.yml without it.
   test('accepts the configuration and its rules', async () => {
     const args = ['check', 'config', '--lint-fatal', 'prometheus.yml']
     const { exitCode, output } = await runProgram('promtool', args, { cwd: shippedFolder })

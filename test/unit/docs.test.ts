@@ -28,9 +28,7 @@ describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
     const paths = [...codeSpans(text)].filter(
       (span) => isPath(span) && !initFiles.includes(span) && !text.includes(` file=${span}\n`),
     )
-    expect(
-      paths.filter((path) => !topicPartitions.some((topicPartition) => exists(join(root, topicPartition, path)))),
-    ).toEqual([])
+    expect(paths.filter((path) => !pathRoots.some((pathRoot) => exists(join(root, pathRoot, path))))).toEqual([])
   })
 
   test('links only to files and headings that exist', () => {
@@ -153,7 +151,7 @@ test('each invariant names the test behind it', () => {
 })
 
 /** Paths are said from the root, or from src/ or test/. */
-const topicPartitions = ['', 'src', 'test']
+const pathRoots = ['', 'src', 'test']
 
 /** The texts between backticks, of lines that are not in a block of code. */
 function* codeSpans(text: string): Iterable<string> {

@@ -148,8 +148,8 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
       `${partitionName(topicPartition)} keeps ${counted(kept.count, 'late record')} in the former cluster. A consumer group that has read newer records here skips them`,
     )
   }
-  const byTurn = new Map(returns.map((each) => [partitionName(each.topicPartition), each.positions]))
-  const positions: PositionMap = (topicPartition) => byTurn.get(partitionName(topicPartition))
+  const byName = new Map(returns.map((each) => [partitionName(each.topicPartition), each.positions]))
+  const positions: PositionMap = (topicPartition) => byName.get(partitionName(topicPartition))
   const jobPositions: PositionMap = (topicPartition) => {
     if (!names.has(topicPartition.topic)) onLeftOut(unmappedLettersText(topicPartition.topic))
     return positions(topicPartition)

@@ -16,16 +16,14 @@ export function sendingCases(stage: Stage): void {
       sending.push(kafka.send(topics[value % 2]!, { key: `key${value % 31}`, value }))
       if (value % 50 === 0) await turn()
     }
-    const topicPartitions = await Promise.all(sending)
+    const results = await Promise.all(sending)
     for (const [parity, topic] of topics.entries()) {
       const stored = (await stage.stored(topic)).map(({ partition, offset, value }) => ({
         partition,
         offset,
         value: Number(value),
       }))
-      const expected = topicPartitions
-        .map((topicPartition, value) => ({ ...topicPartition, value }))
-        .filter(({ value }) => value % 2 === parity)
+      const expected = results.map((sent, value) => ({ ...sent, value })).filter(({ value }) => value % 2 === parity)
       expect(stored).toEqual(expected.toSorted((left, right) => left.partition - right.partition))
     }
   })

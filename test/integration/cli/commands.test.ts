@@ -274,8 +274,8 @@ describe('rookery offsets', () => {
     expect(await run(['offsets', 'spans'])).toBe(
       'PARTITION  FIRST  END\n        0      0    0\n        1      0    3\n',
     )
-    const at = async (topicPartition: string) =>
-      (await runJson<{ offset: number }[]>(['offsets', 'spans', '--at', topicPartition])).map(({ offset }) => offset)
+    const at = async (position: string) =>
+      (await runJson<{ offset: number }[]>(['offsets', 'spans', '--at', position])).map(({ offset }) => offset)
     expect(await at('2026-01-01T12:00:00Z')).toEqual([0, 1])
     expect(await at('2027-01-01')).toEqual([0, 3])
     expect(await at('-1')).toEqual([0, 2])

@@ -56,12 +56,12 @@ class Flooder {
   }
 
   /** Resolves with the error code, or -1 for a lost connection. A node that doesn't lead is not asked again. */
-  async send(topicPartition: string, request: (client: KafkaClient) => Promise<number>): Promise<number> {
-    const id = this.#leaders.get(topicPartition) ?? 1
+  async send(key: string, request: (client: KafkaClient) => Promise<number>): Promise<number> {
+    const id = this.#leaders.get(key) ?? 1
     const errorCode = await this.#connection(id)
       .then(request)
       .catch(() => -1)
-    if (elsewhere.includes(errorCode)) this.#leaders.set(topicPartition, (id % 3) + 1)
+    if (elsewhere.includes(errorCode)) this.#leaders.set(key, (id % 3) + 1)
     if (errorCode !== ErrorCode.NONE) await sleep(backoffMs)
     return errorCode
   }
@@ -75,9 +75,9 @@ class Flooder {
     const client = await known?.catch(() => undefined)
     if (client?.isOpen === true) return client
     if (this.#connections.get(id) === known) {
-      const topicPartition = { host: '127.0.0.1', port: this.#cluster.ports[id - 1]!.client }
+      const address = { host: '127.0.0.1', port: this.#cluster.ports[id - 1]!.client }
       const options = { platform: createRealPlatform(), clientId: 'flood', timeoutMs: 120_000 }
-      this.#connections.set(id, KafkaClient.connect({ ...options, ...topicPartition }))
+      this.#connections.set(id, KafkaClient.connect({ ...options, ...address }))
     }
     return await this.#connections.get(id)!
   }

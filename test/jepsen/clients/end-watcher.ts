@@ -10,12 +10,12 @@ export class EndWatcher {
   /** Ends that it got. */
   progress = 0
   readonly #session: Session
-  readonly #topicPartition: Pick<ListedEnd, 'topic' | 'partition' | 'isolation'>
+  readonly #query: Pick<ListedEnd, 'topic' | 'partition' | 'isolation'>
 
   constructor(world: World, topic: string, partition: number, isolation: ListedEnd['isolation']) {
     this.name = `end-of-${topic}-${partition}`
     this.#session = new Session(world, requestTimeoutMs, topic)
-    this.#topicPartition = { topic, partition, isolation }
+    this.#query = { topic, partition, isolation }
   }
 
   async run(): Promise<void> {
@@ -23,7 +23,7 @@ export class EndWatcher {
     while (!session.world.isDraining) {
       const isListed = await this.#listEnd().catch(() => false)
       if (isListed) this.progress++
-      else session.forgetLeader(this.#topicPartition.partition)
+      else session.forgetLeader(this.#query.partition)
       await pause(isListed ? 50 : 20)
     }
     session.close()
@@ -31,7 +31,7 @@ export class EndWatcher {
 
   async #listEnd(): Promise<boolean> {
     const { recording } = this.#session.world
-    const { topic, partition, isolation } = this.#topicPartition
+    const { topic, partition, isolation } = this.#query
     const leader = await this.#session.leader(partition)
     if (leader === undefined) return false
     const client = await this.#session.connection(leader.id)
@@ -44,7 +44,7 @@ export class EndWatcher {
     const { errorCode, leaderEpoch, offset: endOffset } = topics[0]!.partitions[0]!
     if (errorCode !== ErrorCode.NONE) return false
     const operation = { process: this.name, invokedMs, completedMs: recording.now(), outcome: 'ok' } as const
-    recording.ends.push({ kind: 'end', ...operation, ...this.#topicPartition, leaderEpoch, endOffset })
+    recording.ends.push({ kind: 'end', ...operation, ...this.#query, leaderEpoch, endOffset })
     return true
   }
 }

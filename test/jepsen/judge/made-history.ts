@@ -65,8 +65,8 @@ export function log(values: string, node = 1): FinalLog {
 
 /** The end of partition 0 of topic t. */
 export function listedEnd(span: Span, endOffset: number, facts: Partial<ListedEnd> = {}): ListedEnd {
-  const topicPartition = { topic: 't', partition: 0, isolation: 'read_uncommitted' } as const
-  return { ...operation('e', span), kind: 'end', ...topicPartition, leaderEpoch: 1, endOffset, ...facts }
+  const query = { topic: 't', partition: 0, isolation: 'read_uncommitted' } as const
+  return { ...operation('e', span), kind: 'end', ...query, leaderEpoch: 1, endOffset, ...facts }
 }
 
 /** A commit for partition 0 of group g. */

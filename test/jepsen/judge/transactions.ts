@@ -89,14 +89,14 @@ function judgeStableOffsets(
 }
 
 function judgeCommittedReads({ committedReads, finalRecords }: TransactionHistory, violations: Violations): void {
-  const byTurn = new Map(finalRecords.map((record) => [`${record.partition}/${record.offset}`, record]))
+  const byOffset = new Map(finalRecords.map((record) => [`${record.partition}/${record.offset}`, record]))
   // After a crash of all replicas, a leader begins with an older high watermark. Committed markers stay so.
   const highest = new Map<number, number>()
   for (const { partition, fetchOffset, endOffset, records, ...response } of committedReads) {
     const highWatermark = Math.max(response.highWatermark, highest.get(partition) ?? 0)
     highest.set(partition, highWatermark)
     const offsets = Array.from({ length: endOffset - fetchOffset }, (_, i) => fetchOffset + i)
-    const expected = offsets.flatMap((offset) => byTurn.get(`${partition}/${offset}`) ?? [])
+    const expected = offsets.flatMap((offset) => byOffset.get(`${partition}/${offset}`) ?? [])
     const read = `Partition ${partition} from offset ${fetchOffset} gave [${listed(records)}]`
     if (listed(records) !== listed(expected)) {
       violations.add('inconsistent read', `${read}, and finally [${listed(expected)}]`)

@@ -64,12 +64,12 @@ export function compareClients(pair: () => BrokerPair): void {
 /** Settings that only Apache Kafka 4.4 has, as accepted-differences.ts tells. */
 const onlyKafkas = /^remote\.copy\.lag\./
 
-/** What each script said of the broker at `topicPartition`. */
-function javaScripts(stdout: string, topicPartition: number, transcript: Transcript): Map<string, string[]> {
+/** What each script said of the broker with this index in its arguments. */
+function javaScripts(stdout: string, brokerIndex: number, transcript: Transcript): Map<string, string[]> {
   const scripts = new Map<string, string[]>()
   for (const line of stdout.split('\n')) {
     const [who, script, said] = line.split('\t')
-    if (who !== `@${topicPartition}` || script === undefined || said === undefined || onlyKafkas.test(said)) continue
+    if (who !== `@${brokerIndex}` || script === undefined || said === undefined || onlyKafkas.test(said)) continue
     transcript.say(script, said)
     scripts.set(script, [...(scripts.get(script) ?? []), transcript.lines.at(-1) ?? ''])
   }

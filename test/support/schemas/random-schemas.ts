@@ -2,7 +2,7 @@ import type { AnyJson } from '../../../src/foundation/base/index.ts'
 import { Prng } from '../../simulation/simulator/platform/prng.ts'
 
 /** Picks one of the options for a place in a schema. */
-type Choose = <T>(topicPartition: string, options: readonly T[]) => T
+type Choose = <T>(path: string, options: readonly T[]) => T
 
 /** Two schemas that differ in a few choices, as two versions do. Unrelated schemas would hardly ever be compatible. */
 export function similarPair<T>(seed: number, build: (choose: Choose) => T): [T, T] {
@@ -10,9 +10,9 @@ export function similarPair<T>(seed: number, build: (choose: Choose) => T): [T, 
   const draws = new Map<string, number>()
   const chooser =
     (changeShare: number): Choose =>
-    (topicPartition, options) => {
-      if (!draws.has(topicPartition) || random.chance(changeShare)) draws.set(topicPartition, random.between(0, 9999))
-      return options[draws.get(topicPartition)! % options.length]!
+    (path, options) => {
+      if (!draws.has(path) || random.chance(changeShare)) draws.set(path, random.between(0, 9999))
+      return options[draws.get(path)! % options.length]!
     }
   return [build(chooser(0)), build(chooser([0.03, 0.08, 0.2][seed % 3]!))]
 }
@@ -22,23 +22,20 @@ const primitives = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes'
 /** Has recursion, aliases, namespaces, defaults and logical types. A few results are invalid. */
 export function randomAvro(choose: Choose): unknown {
   const defined: string[] = []
-  function type(topicPartition: string, depth: number, enclosing: string, isBranch = false): unknown {
+  function type(path: string, depth: number, enclosing: string, isBranch = false): unknown {
     const nested = depth > 2 ? [] : ['record', 'record', 'array', 'map', ...(isBranch ? [] : ['union', 'union'])]
     const kinds = ['primitive', 'primitive', 'logical', 'enum', 'fixed', 'name', ...nested]
-    const kind = choose(`${topicPartition} kind`, depth === 0 ? ['record', 'record', 'record', ...kinds] : kinds)
-    const inner = (key: string, namespace = enclosing) =>
-      type(`${topicPartition}/${key}`, depth + 1, namespace, kind === 'union')
+    const kind = choose(`${path} kind`, depth === 0 ? ['record', 'record', 'record', ...kinds] : kinds)
+    const inner = (key: string, namespace = enclosing) => type(`${path}/${key}`, depth + 1, namespace, kind === 'union')
     if (kind === 'array') return { type: kind, items: inner('items') }
     if (kind === 'map') return { values: inner('values'), type: kind }
     if (kind === 'union') {
-      const branches = ['null', inner('1'), inner('2')].filter((_, index) =>
-        choose(`${topicPartition} has ${index}`, [1, 1, 0]),
-      )
+      const branches = ['null', inner('1'), inner('2')].filter((_, index) => choose(`${path} has ${index}`, [1, 1, 0]))
       const nameOf = (branch: AnyJson) => branch.name ?? branch.type ?? branch
       return branches.filter((branch, index) => branches.findIndex((each) => nameOf(each) === nameOf(branch)) === index)
     }
     if (kind === 'logical') {
-      return choose(`${topicPartition} logical`, [
+      return choose(`${path} logical`, [
         { type: 'long', logicalType: 'timestamp-millis' },
         { logicalType: 'date', type: 'int' },
         { type: 'bytes', logicalType: 'decimal', precision: 9, scale: 2 },
@@ -48,35 +45,35 @@ export function randomAvro(choose: Choose): unknown {
     }
     // Inside a namespace, Java 1.12 cannot name a type that has none. Rookery can.
     const targets = defined.filter((name) => enclosing === '' || name.includes('.'))
-    if (kind === 'name' && targets.length > 0) return choose(`${topicPartition} target`, targets)
-    if (kind === 'name' || kind === 'primitive') return choose(`${topicPartition} primitive`, primitives)
-    const stem = `T${topicPartition.replace(/\W/g, '_')}`
-    const name = stem + choose(`${topicPartition} name`, ['', '', '', 'x'])
-    const namespace = choose(`${topicPartition} namespace`, [undefined, undefined, 'a', 'b.c'])
+    if (kind === 'name' && targets.length > 0) return choose(`${path} target`, targets)
+    if (kind === 'name' || kind === 'primitive') return choose(`${path} primitive`, primitives)
+    const stem = `T${path.replace(/\W/g, '_')}`
+    const name = stem + choose(`${path} name`, ['', '', '', 'x'])
+    const namespace = choose(`${path} namespace`, [undefined, undefined, 'a', 'b.c'])
     const space = namespace ?? enclosing
     defined.push(space === '' ? name : `${space}.${name}`)
-    const aliases = choose(`${topicPartition} aliases`, [
+    const aliases = choose(`${path} aliases`, [
       undefined,
       undefined,
       [name === stem ? `${stem}x` : stem],
       [`a.${stem}y`],
     ])
-    const named = { aliases, name, namespace, type: kind, doc: choose(`${topicPartition} doc`, [undefined, 'Größe']) }
-    if (kind === 'fixed') return { ...named, size: choose(`${topicPartition} size`, [2, 2, 4]) }
+    const named = { aliases, name, namespace, type: kind, doc: choose(`${path} doc`, [undefined, 'Größe']) }
+    if (kind === 'fixed') return { ...named, size: choose(`${path} size`, [2, 2, 4]) }
     if (kind === 'enum') {
-      const symbols = choose(`${topicPartition} symbols`, [['A'], ['A', 'B'], ['B', 'A'], ['A', 'B', 'C']])
-      return { ...named, symbols, default: choose(`${topicPartition} default`, [undefined, undefined, 'A']) }
+      const symbols = choose(`${path} symbols`, [['A'], ['A', 'B'], ['B', 'A'], ['A', 'B', 'C']])
+      return { ...named, symbols, default: choose(`${path} default`, [undefined, undefined, 'A']) }
     }
     const fields = ['f', 'g', 'h']
-      .filter((field) => choose(`${topicPartition} has ${field}`, [1, 1, 0]))
+      .filter((field) => choose(`${path} has ${field}`, [1, 1, 0]))
       .map((field) => {
         const fieldType = inner(field, space)
         return {
           type: fieldType,
-          name: field + choose(`${topicPartition} ${field} name`, ['', '', '', '2']),
-          owner: choose(`${topicPartition} ${field} owner`, [undefined, undefined, { team: 'x' }]),
-          aliases: choose(`${topicPartition} ${field} aliases`, [undefined, undefined, undefined, [field], ['g']]),
-          default: choose(`${topicPartition} ${field} default`, [undefined, avroDefault(fieldType)]),
+          name: field + choose(`${path} ${field} name`, ['', '', '', '2']),
+          owner: choose(`${path} ${field} owner`, [undefined, undefined, { team: 'x' }]),
+          aliases: choose(`${path} ${field} aliases`, [undefined, undefined, undefined, [field], ['g']]),
+          default: choose(`${path} ${field} default`, [undefined, avroDefault(fieldType)]),
         }
       })
     return { ...named, fields }
@@ -92,18 +89,15 @@ function avroDefault(type: AnyJson): unknown {
 
 /** A schema of draft 2019-09. Its names and limits come from small sets, so that `randomDocument` hits its edges. */
 export function randomJsonSchema(choose: Choose): object {
-  function schema(topicPartition: string, depth: number, mayRefer: boolean): unknown {
-    const pick = <T>(key: string, ...options: T[]) => choose(`${topicPartition} ${key}`, options)
+  function schema(path: string, depth: number, mayRefer: boolean): unknown {
+    const pick = <T>(key: string, ...options: T[]) => choose(`${path} ${key}`, options)
     const maybe = <T>(key: string, ...options: T[]) => pick(key, undefined, undefined, undefined, ...options)
-    const inside = (key: string) => schema(`${topicPartition}/${key}`, depth + 1, true)
-    const beside = (key: string) => schema(`${topicPartition}/${key}`, depth + 1, mayRefer)
+    const inside = (key: string) => schema(`${path}/${key}`, depth + 1, true)
+    const beside = (key: string) => schema(`${path}/${key}`, depth + 1, mayRefer)
     const rarely = <T>(key: string, make: () => T) => (pick(`has ${key}`, 0, 0, 0, 0, 0, 0, 1) ? make() : undefined)
     const nested = ['object', 'object', 'object', 'array', 'tuple', 'anyOf', 'oneOf', 'allOf', 'not', 'if']
     const leaves = ['number', 'string', 'types', 'enum', 'any', ...(mayRefer ? ['ref'] : [])]
-    const kind = choose(
-      `${topicPartition} kind`,
-      depth === 0 ? nested : depth > 2 ? leaves : [...leaves, ...leaves, ...nested],
-    )
+    const kind = choose(`${path} kind`, depth === 0 ? nested : depth > 2 ? leaves : [...leaves, ...leaves, ...nested])
     switch (kind) {
       case 'number':
         return {
@@ -200,8 +194,8 @@ const protoScalars =
 /** The messages of a valid `.proto` file, with nested types, maps, oneofs and names that hide each other. */
 export function randomProto(choose: Choose, packageName: string): string {
   const isProto3 = choose('syntax', [true, true, false])
-  function message(name: string, topicPartition: string, depth: number): string {
-    const pick = <T>(key: string, ...options: T[]) => choose(`${topicPartition} ${key}`, options)
+  function message(name: string, path: string, depth: number): string {
+    const pick = <T>(key: string, ...options: T[]) => choose(`${path} ${key}`, options)
     const hasInner = depth < 2 && pick('inner', true, false)
     const types = [...protoScalars.split(' '), 'Kind', 'Other', `.${packageName}.Other`, 'google.protobuf.Timestamp']
     const typeOf = (number: number) =>
@@ -224,8 +218,7 @@ export function randomProto(choose: Choose, packageName: string): string {
         0,
         `oneof choice { ${inOneof.map((number) => `${member(number)};`).join(' ')} }`,
       )
-    if (hasInner)
-      statements.splice(pick('inner at', 0, 1, 9), 0, message('Inner', `${topicPartition}/inner`, depth + 2))
+    if (hasInner) statements.splice(pick('inner at', 0, 1, 9), 0, message('Inner', `${path}/inner`, depth + 2))
     if (pick('reserved', false, true)) statements.push('reserved 5, 7 to 9, 1000 to max; reserved "old";')
     return `message ${name} {\n${statements.join('\n')}\n}`
   }

@@ -134,15 +134,15 @@ test('the bytes of a failed sync never reach the disk, and the handle fails each
 
 const folders = ['/data/x', '/data/y'] as const
 type Folder = (typeof folders)[number]
-const topicPartition = fc.record({ folder: fc.constantFrom(...folders), name: fc.constantFrom('a', 'b', 'c') })
+const location = fc.record({ folder: fc.constantFrom(...folders), name: fc.constantFrom('a', 'b', 'c') })
 const nameSteps = fc.array(
   fc.oneof(
-    { weight: 3, arbitrary: fc.record({ kind: fc.constant('create' as const), at: topicPartition }) },
+    { weight: 3, arbitrary: fc.record({ kind: fc.constant('create' as const), at: location }) },
     {
       weight: 3,
-      arbitrary: fc.record({ kind: fc.constant('rename' as const), at: topicPartition, to: topicPartition }),
+      arbitrary: fc.record({ kind: fc.constant('rename' as const), at: location, to: location }),
     },
-    { weight: 2, arbitrary: fc.record({ kind: fc.constant('remove' as const), at: topicPartition }) },
+    { weight: 2, arbitrary: fc.record({ kind: fc.constant('remove' as const), at: location }) },
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('sync' as const), folder: fc.constantFrom(...folders) }) },
   ),
   { maxLength: 14 },

@@ -49,13 +49,13 @@ export async function runProducers(seed: number, recordTrace = false) {
       throw error
     })
   stop()
-  for (const topic of topics) await simulation.run(audit(auditor, topic, application.topicPartitions.get(topic)!))
+  for (const topic of topics) await simulation.run(audit(auditor, topic, application.numbersByOffset.get(topic)!))
   return { ...simulation.result(), recordsSent: application.sentCount, hardships: kinds.length }
 }
 
 class Application {
   /** For each topic, the number of the record that was acknowledged at `partition@offset`. */
-  readonly topicPartitions = new Map(topics.map((topic) => [topic, new Map<string, number>()]))
+  readonly numbersByOffset = new Map(topics.map((topic) => [topic, new Map<string, number>()]))
   sentCount = 0
   isDone = false
   readonly #host: SimulatedHost
@@ -111,21 +111,21 @@ class Application {
     const value = Buffer.alloc(sizeBytes)
     value.writeInt32BE(number)
     const { partition, offset } = await this.#kafka.send(topic, { key: `${number}`, value })
-    this.topicPartitions.get(topic)!.set(`${partition}@${offset}`, number)
+    this.numbersByOffset.get(topic)!.set(`${partition}@${offset}`, number)
     this.#onResult()
   }
 }
 
-async function audit(kafka: Client, topic: string, topicPartitions: ReadonlyMap<string, number>): Promise<void> {
+async function audit(kafka: Client, topic: string, numbersByOffset: ReadonlyMap<string, number>): Promise<void> {
   const lastNumbers = new Map<number, number>()
   let count = 0
   for await (const { partition, offset, value } of kafka.read(topic, { until: 'end' })) {
     const number = value!.readInt32BE()
-    if (topicPartitions.get(`${partition}@${offset}`) !== number || number <= (lastNumbers.get(partition) ?? -1))
+    if (numbersByOffset.get(`${partition}@${offset}`) !== number || number <= (lastNumbers.get(partition) ?? -1))
       throw new PropertyViolation('records are in order and once', `${topic}-${partition} has ${number} at ${offset}`)
     lastNumbers.set(partition, number)
     count++
   }
-  if (count !== topicPartitions.size)
-    throw new PropertyViolation('acknowledged records stay', `${topic} has ${count} of ${topicPartitions.size}`)
+  if (count !== numbersByOffset.size)
+    throw new PropertyViolation('acknowledged records stay', `${topic} has ${count} of ${numbersByOffset.size}`)
 }

@@ -77,8 +77,8 @@ export async function fetchOnce(
       client.onRefused(subjectOf(position))
       return { position, errorCode, records: [], highWatermark, logStartOffset }
     }
-    const topicPartition = `${partitionKey(topic, partition)} from offset ${offset}`
-    const { records, endOffset } = unpack(bytes ?? Buffer.alloc(0), topicPartition)
+    const fetchText = `${partitionKey(topic, partition)} from offset ${offset}`
+    const { records, endOffset } = unpack(bytes ?? Buffer.alloc(0), fetchText)
     const wanted = records.filter((record) => record.offset >= offset)
     const fetched = {
       topic,
@@ -101,14 +101,13 @@ function subjectOf(position: Position | undefined): Subject {
 }
 
 /** `endOffset`: behind the last batch, which may end in records that were compacted away; exclusive. */
-function unpack(bytes: Buffer, topicPartition: string): { readonly records: SeenRecord[]; readonly endOffset: number } {
+function unpack(bytes: Buffer, fetchText: string): { readonly records: SeenRecord[]; readonly endOffset: number } {
   const records: SeenRecord[] = []
   let endOffset = 0
   const view = new BatchView(bytes)
   for (let at = 0; at < bytes.length; at += view.sizeBytes) {
     const check = checkBatch(bytes, at, bytes.length)
-    if (check !== 'ok')
-      throw new PropertyViolation('what is read is whole', `${check} in an answer to ${topicPartition}`)
+    if (check !== 'ok') throw new PropertyViolation('what is read is whole', `${check} in an answer to ${fetchText}`)
     view.moveTo(bytes, at)
     const { leaderEpoch } = view
     endOffset = view.lastOffset + 1

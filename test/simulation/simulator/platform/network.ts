@@ -117,7 +117,7 @@ export class SimulatedNetwork {
     for (const socket of this.#sockets) if (socket.host === host || socket.peerHost === host) socket.isDropped = true
   }
 
-  /** For `caller`, the host name `name` leads to `target`, and its connections there are reset. The result patches the name. */
+  /** For `caller`, the host name `name` leads to `target`, and its connections there are reset. Calling the result undoes that. */
   misdirect(caller: string, name: string, target: string): () => void {
     this.#wrongNames.set(linkName(caller, name), target)
     for (const socket of [...this.#sockets]) {
@@ -126,7 +126,7 @@ export class SimulatedNetwork {
     return () => this.#wrongNames.delete(linkName(caller, name))
   }
 
-  /** Makes the look-ups of `caller` slow, or makes them fail. The result patches its name servers. */
+  /** Makes the look-ups of `caller` slow, or makes them fail. Calling the result undoes that. */
   breakLookUps(caller: string, fault: BadLookUps): () => void {
     this.#badLookUps.set(caller, fault)
     return () => this.#badLookUps.delete(caller)

@@ -148,10 +148,10 @@ describe('messages', () => {
 
   test('a large record is searched whole, listed cut, and fetched whole', async () => {
     const value = `${'€'.repeat(100_000)}end`
-    const topicPartition = await callConsole(url, 'produce', { topic: 'large', keyBase64: '/wA=', value })
+    const position = await callConsole(url, 'produce', { topic: 'large', keyBase64: '/wA=', value })
     const { records } = await callConsole(url, 'messages', { topic: 'large', text: 'END' })
     expect(records).toMatchObject([{ isCut: true, keyBase64: '/wA=', value: '€'.repeat(682) }])
-    expect(await callConsole(url, 'message', { topic: 'large', ...topicPartition })).toMatchObject({ value })
+    expect(await callConsole(url, 'message', { topic: 'large', ...position })).toMatchObject({ value })
   })
 })
 

@@ -109,8 +109,8 @@ test("the console's search shows a match beyond the preview, finds a binary key,
 test('the console shows the headers and the beginning of a 5 MB message, and downloads all of it', async () => {
   const value = Buffer.alloc(5_000_000, '\xff\x01', 'latin1')
   await write(broker, 'huge', [{ valueBase64: value.toString('base64'), headers: { kind: 'scan' } }])
-  const topicPartition = { topic: 'huge', partition: 0, offset: 0 }
-  expect(await callConsole(url, 'message', topicPartition)).toMatchObject({
+  const position = { topic: 'huge', partition: 0, offset: 0 }
+  expect(await callConsole(url, 'message', position)).toMatchObject({
     isCut: true,
     valueBytes: 5_000_000,
     valueBase64: value.subarray(0, 16_384).toString('base64'),
@@ -119,7 +119,7 @@ test('the console shows the headers and the beginning of a 5 MB message, and dow
   const response = await fetch(`${url}api/download`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ ...topicPartition, part: 'value' }),
+    body: JSON.stringify({ ...position, part: 'value' }),
   })
   expect(value.equals(Buffer.from(await response.arrayBuffer()))).toBe(true)
 })

@@ -63,23 +63,22 @@ export class Sender {
   async send(samples: number): Promise<void> {
     const inputs = [...this.#batchInputs(), ...this.#settingInputs(), ...this.#otherApiInputs()]
     for (const [title, conversation] of Object.entries(conversations)) {
-      const topicPartitions = new Map<string, number>()
-      const vary: Vary = (topicPartition, usual, boundaries) => {
-        topicPartitions.set(topicPartition, boundaries().length)
+      const valueCounts = new Map<string, number>()
+      const vary: Vary = (fieldPath, usual, boundaries) => {
+        valueCounts.set(fieldPath, boundaries().length)
         return usual
       }
       // A conversation that fails by itself would store nothing.
       expect(await this.#play({ conversation, vary }), title).toEqual([])
-      for (const [topicPartition, length] of topicPartitions) {
+      for (const [fieldPath, length] of valueCounts) {
         const all = Array.from({ length }, (_, index) => index)
-        const isName = !topicPartition.includes('.')
+        const isName = !fieldPath.includes('.')
         const isUsed =
-          [...topicPartitions.keys()].some((each) => each.endsWith(`.${topicPartition}`)) ||
-          topicPartition === 'clientId'
+          [...valueCounts.keys()].some((each) => each.endsWith(`.${fieldPath}`)) || fieldPath === 'clientId'
         for (const index of isName && isUsed ? all : this.#shuffled(all).slice(0, samples)) {
           inputs.push({
             conversation,
-            vary: (at, usual, boundaries) => (at === topicPartition ? boundaries()[index] : usual),
+            vary: (at, usual, boundaries) => (at === fieldPath ? boundaries()[index] : usual),
           })
         }
       }

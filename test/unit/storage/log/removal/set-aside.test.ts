@@ -38,34 +38,31 @@ test.each([
   ['records', `${cut}-repair/orders-0`, segment],
   ['journal', `${cut}-journal`, 'journal-1-0000abcd.wal'],
   ['metadata-log', `${cut}-rescued/${metadataLogFolder}`, 'log/CURRENT'],
-])(
-  'a copy of the kind %s is listed and discarded, but a foreign file in it stays',
-  async (kind, topicPartition, own) => {
-    for (const names of [[own], [own, 'notes.txt']]) {
-      const directory = await directoryWith(...names.map((name) => `${topicPartition}/${name}`))
-      const path = join(directory, topicPartition)
-      expect(await listCutCopies(files, directory)).toMatchObject([
-        { kind, path, timeMs: Date.UTC(2026, 0, 2, 3, 4, 5, 6) },
-      ])
-      expect([await hasCutCopy(files, [directory], path), await hasCutCopy(files, ['/other'], path)]).toEqual([
-        true,
-        false,
-      ])
-      expect(await bytesBelow(files, path)).toBe(4 * names.length)
-      await discardCutCopy({ platform, logger: silentLogger }, path)
-      if (names.length > 1) expect(readdirSync(path)).toEqual(['notes.txt'])
-      else expect(existsSync(join(directory, ...topicPartition.split('/').slice(0, 2)))).toBe(false)
-    }
-  },
-)
+])('a copy of the kind %s is listed and discarded, but a foreign file in it stays', async (kind, folder, own) => {
+  for (const names of [[own], [own, 'notes.txt']]) {
+    const directory = await directoryWith(...names.map((name) => `${folder}/${name}`))
+    const path = join(directory, folder)
+    expect(await listCutCopies(files, directory)).toMatchObject([
+      { kind, path, timeMs: Date.UTC(2026, 0, 2, 3, 4, 5, 6) },
+    ])
+    expect([await hasCutCopy(files, [directory], path), await hasCutCopy(files, ['/other'], path)]).toEqual([
+      true,
+      false,
+    ])
+    expect(await bytesBelow(files, path)).toBe(4 * names.length)
+    await discardCutCopy({ platform, logger: silentLogger }, path)
+    if (names.length > 1) expect(readdirSync(path)).toEqual(['notes.txt'])
+    else expect(existsSync(join(directory, ...folder.split('/').slice(0, 2)))).toBe(false)
+  }
+})
 
 test('a directory with another name, or behind a link, is no copy', async () => {
-  const topicPartitions = ['cut-records/mine/orders-0', 'mine/20260102T030405006Z-repair/orders-0']
-  const directory = await directoryWith(...topicPartitions.map((topicPartition) => `${topicPartition}/${segment}`))
+  const folders = ['cut-records/mine/orders-0', 'mine/20260102T030405006Z-repair/orders-0']
+  const directory = await directoryWith(...folders.map((folder) => `${folder}/${segment}`))
   symlinkSync(join(directory, 'cut-records/mine'), join(directory, `${cut}-repair`), 'junction')
   expect(await listCutCopies(files, directory)).toEqual([])
-  for (const topicPartition of [...topicPartitions, `${cut}-repair/orders-0`]) {
-    expect(await hasCutCopy(files, [directory], join(directory, topicPartition))).toBe(false)
+  for (const folder of [...folders, `${cut}-repair/orders-0`]) {
+    expect(await hasCutCopy(files, [directory], join(directory, folder))).toBe(false)
   }
   expect(await bytesBelow(files, join(directory, 'cut-records'))).toBe(4)
 })
