@@ -1,5 +1,6 @@
 import { type FetchedRecord, headerOf } from '../../client/engine/index.ts'
 import {
+  formatTime,
   keptHeaders,
   type ParsedTime,
   scheduleHeaders,
@@ -24,7 +25,7 @@ export function withDueTime(record: FetchedRecord): FetchedRecord {
   const due = stated?.due ?? firstOccurrenceOf(record)
   if (stated?.name === absolute || due?.ok !== true || !Number.isFinite(due.ms)) return record
   const others = withoutHeaders(record.headers, [relative])
-  return { ...record, headers: withHeaders(others, [{ key: absolute, value: Buffer.from(String(due.ms)) }]) }
+  return { ...record, headers: withHeaders(others, [{ key: absolute, value: Buffer.from(formatTime(due.ms)) }]) }
 }
 
 function firstOccurrenceOf(record: FetchedRecord): ParsedTime | undefined {

@@ -16,7 +16,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/engine/index.ts'
-import type { TopicPartition } from '../../foundation/base/index.ts'
+import { Coalesced, type TopicPartition } from '../../foundation/base/index.ts'
 import { copiedLetters as letters, sourceDeletedEntry } from '../../foundation/config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import { isOfTopic, mirrorKeys, promotionFence, setTopicSettings } from '../copy/index.ts'
@@ -58,7 +58,8 @@ export class Ledger {
   #holders = new Map<string, string[]>()
   /** The entries that this process has added itself, as `<topic> <entry>`. They cannot be forged. */
   readonly #added = new Set<string>()
-  #saving: Promise<unknown> = Promise.resolve()
+  /** One write at a time, or an older value could arrive last. */
+  readonly #saves = new Coalesced(() => this.#write())
 
   constructor(target: Cluster, isStored: boolean) {
     this.#target = target
@@ -126,10 +127,7 @@ export class Ledger {
 
   /** Entries beyond `maxEntriesOfTopic` are not stored. Later commands cannot remove what those stand for, and a promotion names it. */
   save(): Promise<void> {
-    // In turn, or an older value could arrive last.
-    const saving = this.#saving.then(() => this.#write())
-    this.#saving = saving.catch(() => undefined)
-    return saving
+    return this.#saves.run()
   }
 
   async #write(): Promise<void> {
