@@ -112,6 +112,13 @@ interface Parts {
 /** Stops a part that was started; kept in order of starting, run in the reverse. */
 type Stop = () => Promise<void>
 
+/**
+ * Creates the parts of one node, connects them, and stops them again. A start claims the directories, joins the quorum,
+ * recovers the logs and catches up with the metadata. A broker then begins to serve clients.
+ *
+ * Each step adds its own end to `#stops`. So a start that fails halfway stops exactly the parts that it has made. A fatal
+ * error of the quorum or of a data thread stops the node too.
+ */
 class Node implements RunningNode {
   readonly metrics: Metrics
   readonly instruments: Instruments

@@ -68,6 +68,13 @@ import type {
 import { TieredReplicas, tierReplica } from './tiering/tiered-replicas.ts'
 import { UnassignedLogs } from './unassigned-logs.ts'
 
+/**
+ * Keeps this broker's replicas in step with the metadata. Say that a new image makes this broker the leader of `orders-0`.
+ * The manager opens the log if it is new, stops copying it from the old leader, starts a leadership, and tells the
+ * listeners, such as the coordinators.
+ *
+ * Requests find their partition here, and wait while its log opens. `Partition` has the rules for one replica.
+ */
 export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly probe: ReplicaProbe = new ReplicaProbe()
   readonly #options: ReplicaManagerOptions

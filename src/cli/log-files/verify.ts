@@ -146,6 +146,14 @@ function verdictOn(evidence: Evidence): Verdict {
   return judge(evidence, true)
 }
 
+/**
+ * Checks one partition's folder for `rookery log verify`, and changes no file. It reads every batch once, and compares it
+ * with its neighbours, the indexes and the leader epochs. Then it checks the snapshots and the directory's checkpoints.
+ *
+ * Say that a batch has a wrong CRC. The verifier reports its file and position, and asks the table in
+ * `integrity/verdicts.ts` what a node would do there. It then goes on with the next segment, so that one run names the
+ * faults of all segments.
+ */
 class PartitionVerifier {
   readonly #folder: PartitionFolder
   readonly #checkpoints: Checkpoints

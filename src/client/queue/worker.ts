@@ -49,6 +49,13 @@ export async function workOn(platform: ClientPlatform, options: WorkOptions, han
   return await connect(platform, options, (cluster) => new JobRunner(cluster, options, handler).start())
 }
 
+/**
+ * The worker behind `work`. It prepares the share group, acquires jobs through `ShareConsumer`, and calls the handler for as
+ * many at once as the options allow. `Outcomes` then decides what becomes of each job.
+ *
+ * Say that the worker is stopped while a handler runs. It acquires nothing more, and waits for that handler until its
+ * timeout. Then it gives the job back, so that the stop doesn't count against the job as a crash.
+ */
 class JobRunner {
   readonly #cluster: Cluster
   readonly #options: WorkOptions

@@ -94,6 +94,13 @@ export async function runBench(cluster: Cluster, options: BenchOptions): Promise
   return { startedAt, bootstrapServers, clusterId: metadata.clusterId, brokers, settings, ...findings, error }
 }
 
+/**
+ * One run of `rookery bench` on its topic. It holds a given rate, or searches for the greatest rate that the cluster keeps
+ * up with. A search climbs in short trials, and then confirms its best rate for the whole duration.
+ *
+ * The load comes from `Load`s in other processes. If those are the limit, the run doubles them, or it would measure its own
+ * clients. `DiskGuard` ends the run before the brokers' disks are full.
+ */
 class Run {
   readonly #cluster: Cluster
   readonly #options: BenchOptions

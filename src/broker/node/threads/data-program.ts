@@ -63,6 +63,13 @@ interface DataPlane {
   readonly loader: MetadataLoader
 }
 
+/**
+ * The part of a broker that runs on one further data thread: the logs and replicas of its partitions, and the connections
+ * that it was given. It makes no decision about the cluster.
+ *
+ * The first thread drives it by calls. Those open the logs and the data plane, pass on each change of the metadata as a
+ * `Step`, and hand over sockets. docs/internals/threads.md has the design.
+ */
 class DataThread {
   readonly #member: GroupMember
   readonly #base: ThreadBase

@@ -52,6 +52,12 @@ export function compileCodec(name: string, fields: Fields, version: number, flex
   )
 }
 
+/**
+ * Writes the JavaScript that reads and writes one version of one message, with a function for each structure. A field that
+ * this version lacks is not read, and so no request pays for tests of its version.
+ *
+ * A `path` names a structure within the message, and becomes a part of its functions' names.
+ */
 class CodecSource {
   readonly #name: string
   readonly #version: number

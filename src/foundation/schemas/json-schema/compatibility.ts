@@ -19,6 +19,14 @@ export function jsonSchemaIncompatibilities(reader: SchemaNode, writer: SchemaNo
   return new Comparison(new Comparison()).compare(reader, [writer], '')
 }
 
+/**
+ * Tries to prove that a reader's schema accepts every value of a writer's. It splits the writer into `Case`s, and compares
+ * each with the reader, keyword by keyword. Say that the writer allows a string or null, and the reader only a string. The
+ * case of the string passes, and that of null gives a reason.
+ *
+ * Schemas may refer to themselves, so `Claims` takes a pair for compatible while it is being compared. `Budget` ends a
+ * comparison that takes too long.
+ */
 class Comparison {
   readonly #budget: Budget
   readonly #validator: Validator

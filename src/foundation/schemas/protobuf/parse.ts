@@ -36,6 +36,12 @@ const scalarTypes = new Map<string, number>(
 /** Building an element of the descriptor costs as much as this many tokens. */
 const elementSteps = 15
 
+/**
+ * A recursive descent parser for one `.proto` file. Most methods read one statement of the grammar, and are named after it.
+ * They also add what protoc derives: the field `map<string, int32> stock` gets a nested message `StockEntry`.
+ *
+ * The text comes from a client, so tokens and elements are charged to `budget`, and the depth of nesting is limited.
+ */
 class Parser {
   readonly #create = runtime().create
   readonly #schemas = wellKnown()

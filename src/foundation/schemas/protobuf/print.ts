@@ -42,6 +42,11 @@ interface Scope {
   printMessages(beforeField?: FieldDescriptorProto): void
 }
 
+/**
+ * Turns a descriptor back into the lines of a `.proto` file. A descriptor has more than its text said: a map field also has
+ * a nested message for its entries. The printer leaves such implied messages out, and keeps the order of the others, because
+ * records name their message by its index.
+ */
 class Printer {
   readonly #schemas = wellKnown()
   readonly #file: ProtoFile
