@@ -51,6 +51,10 @@
  *   every change that a read could show goes through `PartitionChanges`.
  * - A fetch session may be evicted at any moment. Sessions add no cost to a fetch without one.
  *
+ * Assertions check the invariants about the high watermark, the ISR, epochs and answers. One that fails in a request fails that
+ * request, with an error in the log. One that fails in a timer or in a callback of the log ends the process, as a crash would. The
+ * invariants about removed records are guarded by `admit` in `storage/log/removal/`, which refuses the removal and warns.
+ *
  * Everything runs on the event loop. Called by `api/` (requests), by `node/` (metadata changes), by the logs (flushed offsets).
  * Sources: KIP-101, KIP-207, KIP-227, KIP-320, KIP-966.
  */

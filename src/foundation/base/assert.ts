@@ -5,7 +5,10 @@ export class AssertionError extends Error {
   override readonly name = 'AssertionError'
 }
 
-/** On in production: a broken invariant stops the part it guards before it can corrupt what it guards. */
+/**
+ * On in production, so that a bug stops before it corrupts data. Within a request, a failure is logged and fails that request.
+ * Elsewhere it is usually uncaught, and ends the process. So never assert what stored data or a client's input could make false.
+ */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }

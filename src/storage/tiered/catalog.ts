@@ -9,7 +9,7 @@
  * A listing takes time, and uploads go on meanwhile. So each entry notes when it was last seen, and a listing removes only those
  * that were known before it began.
  */
-import type { Offset } from '../../foundation/base/index.ts'
+import { assert, type Offset } from '../../foundation/base/index.ts'
 import { type HeapAccount, nextTurn } from '../../foundation/platform/index.ts'
 import type { EpochEntry } from '../log/index.ts'
 import type { TieredEnvironment } from './environment.ts'
@@ -113,7 +113,10 @@ export class Catalog {
 
   extentAt(offset: Offset): Extent | undefined {
     const [extent] = this.extentsFrom(offset)
-    return extent !== undefined && extent.startOffset <= offset ? extent : undefined
+    if (extent === undefined || extent.startOffset > offset) return undefined
+    assert(offset < this.endOfEpoch(extent.slice.leaderEpoch), 'a slice counts only up to the end of its epoch')
+    assert(!this.isAbandoned(extent.slice), 'a slice of another history is never read')
+    return extent
   }
 
   /** The ranges that are neither on the disk nor in a slice that counts, from the log start on. */

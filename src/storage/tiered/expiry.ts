@@ -17,7 +17,7 @@
  * A check reads the disk and the store, which takes time. So its result is dropped if the topic's retention has changed
  * meanwhile, or has been paused.
  */
-import { forEachBounded, type Offset } from '../../foundation/base/index.ts'
+import { assert, forEachBounded, type Offset } from '../../foundation/base/index.ts'
 import { trustedNow } from '../../foundation/platform/index.ts'
 import { RemoteStorageError } from '../log/index.ts'
 import { type Catalog, sizeOf } from './catalog.ts'
@@ -129,9 +129,14 @@ export class Expiry {
     await forEachBounded(keys.slice(0, maxDeletionsInARow), maxConcurrentDeletions, async (key) => {
       if (errors.length >= maxFailuresInARow) return
       this.#failed.delete(key)
+      const object = byKey.get(key)!
+      assert(
+        object.kind !== 'slice' || object.endOffset <= deletedEnd,
+        'a slice is deleted only below the admitted offset',
+      )
       try {
         await this.#counted(() => store.delete(key))
-        catalog.remove(byKey.get(key)!)
+        catalog.remove(object)
       } catch (error) {
         errors.push(error)
         this.#failed.add(key)

@@ -29,7 +29,8 @@
  * - A slow or absent store delays no start, local read or write, except after an unclean election or a lost log. A failed read
  *   is retried, or is a retriable error. It is never "out of range", a skipped gap or a fault of the log directory.
  *
- * `Uploader` asserts a slice's offsets before it writes one. A failed assertion is a bug and ends the node, with nothing uploaded.
+ * Assertions check an object's offsets before it is uploaded, read or deleted. One that fails in a read fails that fetch. In an
+ * upload or a deletion it ends the process, before the store has changed.
  */
 export { PartitionKeys, rootOf } from './keys.ts'
 export type {

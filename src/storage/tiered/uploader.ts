@@ -141,6 +141,7 @@ export class Uploader {
     const leaderEpoch = state?.epochs.at(-1)?.epoch
     if (state === undefined || leaderEpoch === undefined || !replica.isLeader || replica.leaderEpoch !== ownEpoch)
       return
+    assert(state.offset <= uploadedEndOffset, 'a state is uploaded only after the records below it')
     await this.#environment.uploads.run(() =>
       this.#put({ kind: 'state', offset: state.offset, leaderEpoch }, encodeState(state)),
     )

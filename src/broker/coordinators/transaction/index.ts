@@ -14,6 +14,9 @@
  * - The producer id and epoch that a client was given never go back.
  * - An open transaction always has a timer. A prepared one always has a task, also after a failover.
  *
+ * The machine asserts each change of state and epoch before it is written. A failed assertion stores nothing. It fails the request
+ * that met it, and in a timeout or a completion it ends the process.
+ *
  * docs/internals/transactions.md follows a transaction through all layers.
  */
 export { MarkerSender } from './marker-sender.ts'

@@ -1,4 +1,4 @@
-import type { LeaderEpoch, ProducerId } from '../../../foundation/base/index.ts'
+import { assert, type LeaderEpoch, type ProducerId } from '../../../foundation/base/index.ts'
 import { transactionsTopic } from '../../../foundation/config/index.ts'
 import {
   type HeapBudget,
@@ -24,7 +24,7 @@ import {
 import type { MarkerSender } from './marker-sender.ts'
 import { TransactionProbe } from './probe.ts'
 import { type TransactionRecord, transactionRecordCodec } from './records.ts'
-import type { Transaction } from './transaction.ts'
+import { isPrepared, type Transaction } from './transaction.ts'
 import {
   type Call,
   type Effects,
@@ -203,6 +203,7 @@ export class TransactionCoordinator {
   }
 
   async #complete(prepared: Transaction, leadership: Leadership): Promise<void> {
+    assert(isPrepared(prepared), 'markers are sent only for a prepared transaction')
     const { transactionalId, state } = prepared
     const { markers, platform } = this.#options
     const waiting = new Set<() => void>()

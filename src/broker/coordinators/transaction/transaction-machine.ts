@@ -255,6 +255,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     const { transactionalId } = next
     const value = { ...next, updatedMs: now.wallMs }
     const before = this.#transactions.get(transactionalId)
+    if (before !== undefined) assertFollows(value, before)
     return {
       records: [{ transactionalId, value }],
       timers: [timeoutTimer(value, now)],
@@ -285,6 +286,18 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     const delayMs = this.#sweep === undefined ? this.#config.idExpirationCheckIntervalMs : 0
     return { key: 'expire-ids', delayMs, event: { kind: 'expire-ids' } }
   }
+}
+
+/** Checks a decision before it is written. A replay is not checked, so stored records can never stop a load. */
+function assertFollows(next: Transaction, before: Transaction): void {
+  if (isPrepared(before)) {
+    const completed = before.state === 'PrepareCommit' ? 'CompleteCommit' : 'CompleteAbort'
+    assert(next.state === completed, 'a prepared transaction can only complete, and with the same result')
+  } else if (before.state === 'Ongoing') assert(isInProgress(next), 'an open transaction ends only through Prepare')
+  else assert(next.state !== 'PrepareCommit', 'only an open transaction commits')
+  const [was, now] = [before.producer, next.producer]
+  const isRenewed = now.producerId !== was.producerId || was.producerEpoch >= lastClientEpoch
+  assert(isRenewed || now.producerEpoch >= was.producerEpoch, "a producer's epoch never goes back")
 }
 
 /** Sets the timer of an open transaction, and cancels it in any other state. */

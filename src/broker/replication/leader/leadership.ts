@@ -259,7 +259,7 @@ export class Leadership {
   }
 
   /** Answers all that wait, because the epoch has ended or the log has failed. */
-  interrupt(outcome: WaitOutcome): void {
+  interrupt(outcome: Exclude<WaitOutcome, 'reached'>): void {
     this.commitWaiters.answerAll(outcome)
     this.flushWaiters.answerAll(outcome)
     this.checkProgress()

@@ -1,4 +1,4 @@
-import { keepHiddenClass, type TopicPartition } from '../../../foundation/base/index.ts'
+import { assert, keepHiddenClass, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Timer, Timers } from '../../../foundation/platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../../foundation/protocol/index.ts'
 import { type Found, Partition } from '../partition.ts'
@@ -188,6 +188,7 @@ export class PendingAppends implements OffsetWaiter {
   #answer(slot: number, outcome: AppendOutcome): void {
     this.#outcomes[slot] = outcome
     if (--this.#unansweredCount > 0) return
+    assert(this.#unansweredCount === 0, 'each batch is answered exactly once')
     this.#timer?.cancel()
     this.#resolve?.()
   }

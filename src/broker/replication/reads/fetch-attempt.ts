@@ -1,5 +1,11 @@
 import type { MetadataImage } from '../../../control-plane/metadata/index.ts'
-import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset } from '../../../foundation/base/index.ts'
+import {
+  assert,
+  type BrokerEpoch,
+  type BrokerId,
+  type LeaderEpoch,
+  type Offset,
+} from '../../../foundation/base/index.ts'
 import { nextTurn, type Platform, pause } from '../../../foundation/platform/index.ts'
 import {
   type DiskUser,
@@ -257,6 +263,10 @@ export class FetchAttempt implements FetchAnswer {
     try {
       const { fetchOffset } = asked
       const { log } = partition
+      assert(
+        endOffset <= partition.highWatermark || this.#request.follower !== undefined || partition.isTruncating,
+        'consumers read below the high watermark only',
+      )
       const background = this.#diskUserOf(partition)
       const isTooLate = background !== undefined && this.#isTooLateFor(log) && !log.isInMemory(fetchOffset)
       if (isTooLate && !minOneBatch) {
@@ -314,6 +324,7 @@ export class FetchAttempt implements FetchAnswer {
   }
 
   #readRemote({ log }: Partition, options: ReadOptions): ReadResult {
+    assert(this.#request.follower === undefined, 'a follower is never served from the store')
     try {
       const read = log.tiering.readRemote(options)
       return 'pending' in read ? this.#readAfter(read.pending) : read
