@@ -4,7 +4,7 @@
  * The owner of some state reports its estimated size to an account, whatever its source. It calls `refusalOf` before it
  * takes something new from a client. Replays and followers never ask; they call `checkFit`.
  *
- *     share of the heap
+ *     share of the heap (`heap-shares.ts`)
  *     up to 70 %    everything is admitted
  *     up to 78 %    the reserve: a client gets 1/64 of it, a principal at one address 1/4, and one kind of state 1/2
  *     above         nothing new is admitted
@@ -18,6 +18,7 @@
  */
 import { RookeryError } from '../base/index.ts'
 import { clientNameOf, FadingSums, type HeapClient, hostNameOf } from './heap-clients.ts'
+import { heapShares } from './heap-shares.ts'
 import type { Clock, MemoryLimits } from './ports.ts'
 
 /** The kinds of state. They are labels of metrics. */
@@ -42,9 +43,7 @@ const movingColumn = heapKinds.length
 const outsideColumn = 2 * heapKinds.length
 const rowLength = 3 * heapKinds.length
 const takeoverShare = 0.5
-const openShare = 0.7
-const reserveShare = 0.08
-const fitShare = 0.82
+const { state: openShare, stateReserve: reserveShare, storedState: fitShare } = heapShares
 const dayMs = 86_400_000
 
 /** The size of one owner's state, such as a partition's. */

@@ -15,6 +15,7 @@
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors
  *   pacer.ts        long work in turns of the event loop; byte-limiter.ts limits its bytes per second
+ *   heap-shares.ts  the shares of the heap for state, requests and responses
  *   heap-budget.ts  the memory budget for accumulated state; heap-clients.ts tells its clients apart, memory-limits.ts sizes it
  *   trusted-time.ts the time that every expiry goes by
  *   real/           Node: `createRealPlatform`, `createRealThreads`
@@ -56,6 +57,7 @@ export {
   type TopClient,
 } from './heap-budget.ts'
 export { clientNameOf, type HeapClient } from './heap-clients.ts'
+export { heapShares } from './heap-shares.ts'
 export { LoopClock } from './loop-clock.ts'
 export { machinesOf } from './machines.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'

@@ -11,7 +11,7 @@
  * A lower limit of elements would be simpler, but would refuse honest requests that a large heap serves well.
  */
 import type { LoopClient } from '../../../foundation/network/index.ts'
-import type { MemoryLimits, Timer, Timers } from '../../../foundation/platform/index.ts'
+import { heapShares, type MemoryLimits, type Timer, type Timers } from '../../../foundation/platform/index.ts'
 import type { Reader } from '../../../foundation/protocol/index.ts'
 import type { DataServices } from '../services.ts'
 
@@ -24,7 +24,7 @@ const bytesPerTextByte = 4
 const smallRequestBytes = 1024 * 1024
 
 export function maxTextBytesOf({ threadBytes }: MemoryLimits): number {
-  return Math.floor(threadBytes / 8)
+  return Math.floor(threadBytes * heapShares.requestText)
 }
 
 /** Records don't count. They are not copied, and the memory for responses limits them when they are read. */
@@ -72,7 +72,7 @@ export class LargeRequests {
   readonly #huge: Account
 
   constructor({ threadBytes }: MemoryLimits, timers: Pick<Timers, 'set'>, onStuck: (waitingCount: number) => void) {
-    this.#limitBytes = threadBytes / 4
+    this.#limitBytes = threadBytes * heapShares.largeRequests
     this.#large = new Account(this.#limitBytes, timers, onStuck)
     this.#huge = new Account(this.#limitBytes, timers, onStuck)
   }

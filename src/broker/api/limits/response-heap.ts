@@ -5,6 +5,7 @@
  * group need not exist. So a request of 3 MB could ask for 2 GB, long before its encoding would meet the limit of a response.
  * A handler that builds its response in several turns therefore reports each part here. `inTurns` does that for most of them.
  */
+import { heapShares } from '../../../foundation/platform/index.ts'
 import { MessageTooLargeError } from '../../../foundation/protocol/index.ts'
 import type { DataServices } from '../services.ts'
 
@@ -20,7 +21,7 @@ export class ResponseHeap {
   #bytes = 0
 
   constructor(services: Services) {
-    this.#maxBytes = Math.floor(services.platform.memory.threadBytes / 2)
+    this.#maxBytes = Math.floor(services.platform.memory.threadBytes * heapShares.responses)
     this.#total = totals.get(services) ?? { bytes: 0, count: 0 }
     totals.set(services, this.#total)
     this.#total.count++

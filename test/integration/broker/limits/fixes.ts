@@ -77,7 +77,13 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     failure: outOfHeap,
   },
   'strings-of-a-request': {
-    edits: [{ file: 'src/broker/api/limits/request-limits.ts', text: 'threadBytes / 8', without: 'threadBytes' }],
+    edits: [
+      {
+        file: 'src/broker/api/limits/request-limits.ts',
+        text: 'threadBytes * heapShares.requestText',
+        without: 'threadBytes',
+      },
+    ],
     inputs: ['AlterConfigs resources: the longest strings in the largest request'],
     failure: outOfHeap,
   },
