@@ -30,6 +30,12 @@ const allCases = (Object.keys(senders) as ClientName[]).flatMap((client) =>
 /** Rookery's guarantee of order. Kafka stores the batch behind the one that Java divides, and then refuses the parts for ever. */
 const ownTexts: Readonly<Record<string, string>> = { 'java too-large first': 'a0..next ok; stored a0..a14 b c next' }
 
+/**
+ * The price of that guarantee. aiokafka gives up a batch that it should retry, and keeps its sequences. To the broker its next batch
+ * looks like one that overtakes a retry in its backoff, so that batch waits until the refused one can no longer arrive.
+ */
+const ownWaitsMs: Readonly<Record<string, number>> = { 'aiokafka unknown-topic later': 30_000 }
+
 function kafkaResultOf(each: Case) {
   const lines = readFileSync(resultsFile, 'utf8').split('\n')
   const [, text, refusedMs, nextMs] = /: (.*) \| (\S+) (\S+)/.exec(
@@ -53,7 +59,10 @@ function steadyTextOf({ client, refusal, position }: Case, { outcomes, stored }:
 
 function extraMsOf(each: Case, { refusedMs, nextMs }: Result): number {
   const kafka = kafkaResultOf(each)
-  return Math.max(nextMs - kafka.nextMs, refusedMs === undefined ? 0 : refusedMs - kafka.refusedMs)
+  return Math.max(
+    nextMs - kafka.nextMs - (ownWaitsMs[titleOf(each)] ?? 0),
+    refusedMs === undefined ? 0 : refusedMs - kafka.refusedMs,
+  )
 }
 
 /**

@@ -15,11 +15,6 @@ export const refusalFixes: Readonly<Record<string, Fix>> = {
     failing: { client: 'platformatic', refusal: 'too-large', position: 'first' },
     failure: /ms longer than on Kafka/,
   },
-  'new-batch-after-silence': {
-    edits: [{ file, text: 'const isFreshStart = ', without: 'const isFreshStart = false && ' }],
-    failing: { client: 'aiokafka', refusal: 'unknown-topic', position: 'later' },
-    failure: /ms longer than on Kafka/,
-  },
   'divided-batch': {
     edits: [{ file, text: 'const isGivenUp = ', without: 'const isGivenUp = true || ' }],
     failing: { client: 'java', refusal: 'too-large', position: 'first' },

@@ -15,7 +15,6 @@
  *
  * A batch that is too large lies in between. Java's producer divides it and keeps its sequences, and the others give it up. The
  * broker doesn't guess which it is: it refuses B once. Java then sends the parts of A, and the others send B again, which is stored.
- * The same goes for a new batch after a silence: aiokafka gives A up when its timeout has passed, and keeps its sequences.
  */
 import { maxTopicLength, type ProducerId, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Clock, HeapClient } from '../../../foundation/platform/index.ts'

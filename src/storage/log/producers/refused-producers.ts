@@ -4,21 +4,15 @@ import type { BatchView } from '../../../foundation/protocol/index.ts'
 const maxEntries = 4096
 /** The batches that were in flight behind a refused one have arrived by then. */
 const inFlightMs = 30_000
-/** A producer that goes on with a new batch after a silence this long may have given up the refused ones. */
-const silenceMs = 2000
 
 interface Refusal {
   readonly client: HeapClient
   readonly producerEpoch: number
   readonly baseSequence: number
   readonly atMs: number
-  /** The producer may not send the batch again. */
-  mayBeFinal: boolean
-  /** The lowest sequence among the later batches that were told to retry, and that the producer may still have. */
+  readonly mayBeFinal: boolean
+  /** The lowest sequence among the later batches that were told to retry since this refusal. */
   lowestBehind: number
-  /** The highest sequence and the last time at which a batch of the producer was refused. */
-  highestSequence: number
-  lastMs: number
 }
 
 /**
@@ -67,7 +61,7 @@ export class RefusedProducers {
     const { producerEpoch, baseSequence } = view
     const first = this.#firstOf(key, view)
     if (first !== undefined && baseSequence > first.baseSequence) {
-      if (!mayBeFinal) this.#addBehind(first, baseSequence)
+      if (!mayBeFinal) first.lowestBehind = Math.min(first.lowestBehind, baseSequence)
       return
     }
     this.#lastAddedMs = this.#clock.monotonic()
@@ -78,19 +72,8 @@ export class RefusedProducers {
       atMs: this.#lastAddedMs,
       mayBeFinal,
       lowestBehind: Number.POSITIVE_INFINITY,
-      highestSequence: baseSequence,
-      lastMs: this.#lastAddedMs,
     })
     if (dropped !== undefined) setNewest(this.#droppedMs, clientNameOf(dropped.client), dropped.atMs)
-  }
-
-  #addBehind(first: Refusal, baseSequence: number): void {
-    const nowMs = this.#clock.monotonic()
-    const isFreshStart = baseSequence > first.highestSequence && nowMs - first.lastMs >= silenceMs
-    first.mayBeFinal ||= isFreshStart
-    first.lowestBehind = isFreshStart ? baseSequence : Math.min(first.lowestBehind, baseSequence)
-    first.highestSequence = Math.max(first.highestSequence, baseSequence)
-    first.lastMs = nowMs
   }
 
   /** The producer was admitted. */

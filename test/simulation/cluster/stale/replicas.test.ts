@@ -56,19 +56,17 @@ test('the batches behind a first one that is too large are stored in order at th
     expect(await s.stored(1, 't')).toBe('c d')
   }))
 
-test('after a refusal that is retried, only a new batch that follows a silence is stored at its retry', () =>
+test('a new batch does not overtake a refused one that sleeps in a long backoff', () =>
   onStage({ voterIds: [4] }, async (s) => {
-    const [at, patient, resigned] = [await s.connect(1), await s.newProducer(), await s.newProducer()]
+    const [at, producer] = [await s.connect(1), await s.newProducer()]
     s.network.delay('n4', 'n1', 100)
     await s.create('t', [1, 2, 3], {}, { at: 2, waitMs: 0 })
-    const send = (producer: typeof patient, baseSequence: number) =>
-      s.produce('t', 'abc'[baseSequence]!, { at, producer, baseSequence })
-    for (const producer of [patient, resigned])
-      for (const baseSequence of [0, 1]) expect(await send(producer, baseSequence)).toBe('UNKNOWN_TOPIC_OR_PARTITION')
+    const send = (baseSequence: number) => s.produce('t', 'ab'[baseSequence]!, { at, producer, baseSequence })
+    expect(await send(0)).toBe('UNKNOWN_TOPIC_OR_PARTITION')
     await s.wait(5000)
-    const retry = 'NOT_ENOUGH_REPLICAS'
-    expect([await send(patient, 1), await send(patient, 1)]).toEqual([retry, retry])
-    expect([await send(resigned, 2), await send(resigned, 2)]).toEqual([retry, 'NONE'])
+    expect([await send(1), await send(1)]).toEqual(['NOT_ENOUGH_REPLICAS', 'NOT_ENOUGH_REPLICAS'])
+    expect([await send(0), await send(1)]).toEqual(['NONE', 'NONE'])
+    expect(await s.stored(1, 't')).toBe('a b')
   }))
 
 test.each([1, 3])('with %i threads, no batch waits for a refused one that another leader has taken', (threadCount) =>
