@@ -60,12 +60,16 @@ export class BatchThrottle {
   /** The rate that this throttle has set, by broker. */
   readonly #setRates = new Map<number, string>()
 
-  /** Reads the present throttle. Settings that this user may not read count as unset. */
-  static async read(cluster: Cluster): Promise<BatchThrottle> {
+  /**
+   * Reads the present throttle. Settings that this user may not read count as unset. For `add`, pass the moves, so that a broker
+   * which takes no part in them need not answer.
+   */
+  static async read(cluster: Cluster, moves?: readonly ReplicaChange[]): Promise<BatchThrottle> {
     const throttle = new BatchThrottle(cluster)
     throttle.#lists = await throttle.#readLists()
     throttle.#hasFoundLists = throttle.#lists.size > 0
-    throttle.#foundRates = await readRates(cluster, [...cluster.addresses.keys()])
+    const brokers = moves === undefined ? [...cluster.addresses.keys()] : throttleOfMoves(moves).brokers
+    throttle.#foundRates = await readRates(cluster, brokers)
     return throttle
   }
 
