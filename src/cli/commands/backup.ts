@@ -41,10 +41,13 @@ export async function create(topics: readonly string[], options: CreateOptions):
     const contents = `${topicCount} and ${counted(result.groups, 'group')}`
     const text = `Backed up ${contents} as of ${timeText(result.timeMs)}; ${sizeText(result.newBytes)} were new`
     for (const { name, reason } of result.failedTopics) note(`Topic ${name} was not backed up. ${reason}`)
-    for (const { name, reason } of result.lostPartitions) note(`${name} has lost records in the cluster. ${reason}`)
+    for (const { name, reason, mayBePurged } of result.lostPartitions)
+      note(
+        `${name} has lost records in the cluster${mayBePurged ? ', unless they were deleted on purpose' : ''}. ${reason}`,
+      )
     if (result.expiryError !== null) note(`Old objects were not deleted. ${result.expiryError}`)
-    if (follow !== true && (failed + result.lostPartitions.length > 0 || result.expiryError !== null))
-      process.exitCode = exitCodes.fault
+    const hasLoss = result.lostPartitions.some(({ mayBePurged }) => !mayBePurged)
+    if (follow !== true && (failed > 0 || hasLoss || result.expiryError !== null)) process.exitCode = exitCodes.fault
     return write(`${options.json === true ? printableJson(result) : text}\n`)
   }
   await withPrivateStore(options.to, options, (store) =>

@@ -40,7 +40,7 @@ import {
   unlistedAmong,
   withUnreadKeeps,
 } from './history.ts'
-import { lossReasons } from './lost-records.ts'
+import { type LostPartition, lossReasons } from './lost-records.ts'
 import {
   ClusterLostError,
   checkSameCluster,
@@ -73,7 +73,7 @@ export interface BackupResult {
   /** Selected topics that this snapshot could not save. It has their earlier state, if there is one. */
   readonly failedTopics: readonly { readonly name: string; readonly reason: string }[]
   /** Partitions that have lost records in the cluster. The backup keeps those. */
-  readonly lostPartitions: readonly { readonly name: string; readonly reason: string }[]
+  readonly lostPartitions: readonly LostPartition[]
   /** Consumer groups and share groups. */
   readonly groups: number
   /** Written since the result before. */

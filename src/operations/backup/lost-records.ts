@@ -125,10 +125,18 @@ export function lacksLossText(topic: string, { partition, untilMs }: Loss): stri
   return `${partitionName(topic, partition)} lacks records that the cluster has lost. A restore with --until ${isoTime(untilMs)} has them`
 }
 
-/** One reason for each loss, for the job that takes the backup. */
-export function lossReasons({ name, losses = [] }: SnapshotTopic): { name: string; reason: string }[] {
+export interface LostPartition {
+  readonly name: string
+  readonly reason: string
+  /** A compacted partition lacks keys. An operator who purges them, with a passing `cleanup.policy` for example, causes that too. */
+  readonly mayBePurged: boolean
+}
+
+/** One entry for each loss, for the job that takes the backup. */
+export function lossReasons({ name, losses = [] }: SnapshotTopic): LostPartition[] {
   return losses.map(({ partition, untilMs, isOfKeys }) => ({
     name: partitionName(name, partition),
     reason: `A restore with --until ${isoTime(untilMs)} has them. They stay in the backup until ${isOfKeys ? '' : 'the partition has them again, or '}a run has --accept-loss`,
+    mayBePurged: isOfKeys === true,
   }))
 }

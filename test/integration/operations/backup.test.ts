@@ -248,6 +248,22 @@ test('a partition begins a new generation when the source has deleted or lost re
   expect(partitions).toMatchObject([{ firstOffset: 4, endOffset: 4 }])
 })
 
+test('a backup keeps the records of a compacted topic that was purged, says so, and succeeds', async () => {
+  const { source, backUp } = await setUp({ topics: [{ name: 'orders', configs: { 'cleanup.policy': 'compact' } }] })
+  const setPolicy = (policy: string) =>
+    rookeryInProcess('topics', 'alter', 'orders', '--config', `cleanup.policy=${policy}`, '-b', source.bootstrapServers)
+  await source.produce('orders', { key: 'purged', value: 'a' })
+  await backUp()
+  await setPolicy('delete')
+  await cut(source, 1)
+  await setPolicy('compact')
+  await write(source, 'b')
+  expect((await backUp()).stderr).toContain(
+    'orders-0 has lost records in the cluster, unless they were deleted on purpose',
+  )
+  expect((await backUp('--accept-loss')).stderr).toBe('')
+})
+
 test('a compacted partition is copied anew when its slices have twice its size', async () => {
   const configs = {
     'cleanup.policy': 'compact',
