@@ -21,6 +21,7 @@ export type {
   JobHandler,
   JobStatus,
   Limits,
+  ManagedQueue,
   PartitionStatus,
   Queue,
   QueueOptions,

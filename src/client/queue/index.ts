@@ -52,6 +52,7 @@ export type {
   JobCounts,
   JobHandler,
   Limits,
+  ManagedQueue,
   Queue,
   QueueOptions,
   TrackedQueue,

@@ -18,7 +18,7 @@ import { JobIds } from './job-ids.ts'
 import { checkId, type JobRecord, jobRecordOf, withHeaders } from './job-record.ts'
 import { checkGroup, checkLimits, checkQueueOptions, checkWaitOptions, durationMsOf, invalid } from './options.ts'
 import { ScheduleWatch } from './schedule-watch.ts'
-import type { AddedJob, AddOptions, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
+import type { AddedJob, AddOptions, ManagedQueue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
 
 const sendChannel = tracingChannel('rookery.client.send')
 
@@ -37,8 +37,8 @@ export async function openQueue<Value = unknown, Result = unknown>(
   options: TrackedQueueOptions,
 ): Promise<TrackedQueue<Value, Result>>
 /** Opens a topic for adding jobs. Rejects with a `QueueError` if no broker answers, or the topic cannot be had. */
-export async function openQueue<Value = unknown>(options: QueueOptions): Promise<Queue<Value>>
-export async function openQueue(options: QueueOptions): Promise<Queue | TrackedQueue> {
+export async function openQueue<Value = unknown>(options: QueueOptions): Promise<ManagedQueue<Value>>
+export async function openQueue(options: QueueOptions): Promise<ManagedQueue | TrackedQueue> {
   checkNodeVersion()
   return await openQueueOn(createClientPlatform(), options)
 }
@@ -46,8 +46,11 @@ export async function openQueue(options: QueueOptions): Promise<Queue | TrackedQ
 /** @internal `openQueue` on any platform. */
 export async function openQueueOn(platform: ClientPlatform, options: TrackedQueueOptions): Promise<TrackedQueue>
 /** @internal */
-export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<Queue>
-export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<Queue | TrackedQueue> {
+export async function openQueueOn(platform: ClientPlatform, options: QueueOptions): Promise<ManagedQueue>
+export async function openQueueOn(
+  platform: ClientPlatform,
+  options: QueueOptions,
+): Promise<ManagedQueue | TrackedQueue> {
   checkQueueOptions(options)
   return await connect(platform, options, (cluster) => open(cluster, options))
 }
@@ -55,7 +58,7 @@ export async function openQueueOn(platform: ClientPlatform, options: QueueOption
 async function open(
   cluster: Cluster,
   { topic, track: tracking }: QueueOptions & Partial<TrackedQueueOptions>,
-): Promise<Queue | TrackedQueue> {
+): Promise<ManagedQueue | TrackedQueue> {
   const { clock, random } = cluster.platform
   const track = tracking && { group: tracking.group, forMs: durationMsOf(tracking.for)! }
   const ids = new JobIds(cluster, topic)
@@ -157,7 +160,7 @@ async function open(
     ids.endWaits(closedError())
     return closing
   }
-  const queue: Queue = {
+  const queue: ManagedQueue = {
     add: async (value, options) => await add(jobRecordOf(value, options, 'add', defaults), value, options),
     async addMany(jobs) {
       if (!Array.isArray(jobs)) throw invalid(['addMany: expected a list of objects with a value'])

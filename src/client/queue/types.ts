@@ -29,6 +29,14 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   addMany(jobs: readonly (AddOptions & { readonly value: Value })[]): Promise<AddedJob[]>
   /** Removes the delayed or repeated job with this id, if it is still pending. */
   cancel(id: string): Promise<void>
+  /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
+  counts(group?: string): Promise<JobCounts>
+  /** Waits for the calls that are under way, and closes the connections. */
+  close(): Promise<void>
+}
+
+/** The result of `openQueue`. Code that only adds jobs can take a `Queue`, which is easier to fake in a test. */
+export interface ManagedQueue<Value = unknown> extends Queue<Value> {
   /** Frees the id of a unique job, so that the next job with this id runs. */
   forget(id: string): Promise<void>
   /** Hands no further job to the workers of a group, from any topic. They finish the jobs that they have. Needs Rookery. */
@@ -36,14 +44,10 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   resume(group: string): Promise<void>
   /** Limits all workers of a group together. A limit that is left out stays as it is. Needs Rookery. */
   setLimits(group: string, limits: Limits): Promise<void>
-  /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
-  counts(group?: string): Promise<JobCounts>
-  /** Waits for the calls that are under way, and closes the connections. */
-  close(): Promise<void>
 }
 
 /** A queue that was opened with `track`. Its calls refer to the latest job with an id. Repeated jobs are not tracked. */
-export interface TrackedQueue<Value = unknown, Result = unknown> extends Omit<Queue<Value>, 'cancel'> {
+export interface TrackedQueue<Value = unknown, Result = unknown> extends Omit<ManagedQueue<Value>, 'cancel'> {
   /** Undefined if the job was never added, or reached the queue longer ago than `track.for`. */
   get(id: string): Promise<JobStatus<Result> | undefined>
   /** Resolves with the job's result. Rejects with the code `JOB_FAILED`, `JOB_CANCELLED`, `JOB_UNKNOWN` or `WAIT_TIMEOUT`. */
