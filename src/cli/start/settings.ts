@@ -103,6 +103,14 @@ export function logSettings(config: ParsedConfig, logger: Logger, format: 'human
     const advice = threadAdviceOf(config)
     logger.warn({ keys: unused, ...(advice && { advice }) }, 'these Kafka settings have no effect')
   }
+  const isBehindProxy =
+    isAlone && config.listeners.every(({ host }) => isLoopback(host)) && !servesOnlyThisMachine(config)
+  if (isBehindProxy && config.values.groupDisconnectedMemberGraceMs < 0) {
+    logger.info(
+      { setting: 'group.disconnected.member.grace.ms=2000' },
+      'a restarted consumer waits for its old session, because the advertised address may be a proxy; this setting shortens the wait',
+    )
+  }
   if (controllerListeners.length > 0 && isAlone) {
     const listeners = controllerListeners.map(({ name }) => name)
     logger.info(
