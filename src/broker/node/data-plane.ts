@@ -244,5 +244,17 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     listeners.applyConfig(dynamicConfig.at(image.configs), image)
     onChange()
   })
-  return { replicas, service, threads, groups, transactions, share, listeners, endpoints, clientChecks: services }
+  const { schedules } = parts
+  return {
+    replicas,
+    service,
+    threads,
+    groups,
+    transactions,
+    share,
+    schedules,
+    listeners,
+    endpoints,
+    clientChecks: services,
+  }
 }

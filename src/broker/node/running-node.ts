@@ -17,6 +17,7 @@ import type { GroupCoordinator } from '../coordinators/group/index.ts'
 import type { ShareService } from '../coordinators/share/index.ts'
 import type { TransactionCoordinator } from '../coordinators/transaction/index.ts'
 import type { ReplicaManager, ReplicaService } from '../replication/index.ts'
+import type { Schedules } from '../schedule/index.ts'
 import type { NodeTime } from './clock/node-time.ts'
 import type { BrokerAccess } from './inter-broker/broker-access.ts'
 import type { Listeners } from './listeners/listeners.ts'
@@ -98,6 +99,8 @@ export interface DataPlane {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   readonly share: ShareService
+  /** The schedules of the first thread. */
+  readonly schedules: Pick<Schedules, 'deliveredCount'>
   readonly listeners: Listeners
   /** The advertised addresses of the listeners. */
   readonly endpoints: readonly Endpoint[]

@@ -484,6 +484,11 @@ export class Scheduler {
     return this.#kept.size - this.#kept.countOf('ended')
   }
 
+  /** Since this broker leads the partition. */
+  get deliveredCount(): number {
+    return this.#deliveredCount
+  }
+
   #status(): SchedulerStatus {
     const pending = this.#pending
     const waiting = (['taken', 'unsettled', 'unavailable'] as const).map((reason) => pending.firstDueMsOf(reason))

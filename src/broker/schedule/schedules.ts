@@ -87,6 +87,11 @@ export class Schedules {
       : undefined
   }
 
+  /** By the partitions that this thread leads now. */
+  get deliveredCount(): number {
+    return [...this.#schedulers.values()].reduce((sum, { deliveredCount }) => sum + deliveredCount, 0)
+  }
+
   stop(): void {
     this.#isStopped = true
     for (const scheduler of this.#schedulers.values()) scheduler.stop()

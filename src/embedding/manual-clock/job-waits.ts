@@ -13,6 +13,11 @@ import type { DueJobs, WorkedQueue, WorkedQueues } from './worked-queues.ts'
 const maxStallMs = 2000
 /** Once a handler of a queue hangs, others probably do too, and each of them would cost `maxStallMs`. */
 const maxFurtherStallMs = 250
+/**
+ * A test with a backlog of slow jobs must not time out either. Healthy jobs lose nothing if they run after the jump: only a retry
+ * needs the clock to wait for the attempt before it. So without retries, handlers may sleep for this long in all.
+ */
+const maxSleepMs = 2000
 const maxWaitMsPerMoment = 10_000
 const maxWaitMsPerJump = 30_000
 /** The jobs that a jump waits for in addition to those that exist at its start. A job for each minute of a day fits. */
@@ -72,6 +77,9 @@ class JumpWaits {
   #waitedMs = 0
   /** The real time waited at this moment of the manual clock. */
   #waitedHereMs = 0
+  /** The idle time of the polls in which no job began or ended. It is `#sleepingMs` until one does, because a handler may hang. */
+  #sleptMs = 0
+  #sleepingMs = 0
   /** The manual time since all due jobs were last done. */
   #aheadMs = 0
 
@@ -99,14 +107,21 @@ class JumpWaits {
     /** By queue id: its due jobs as text, and the value of `#waitedMs` when they last changed. */
     const changes = new Map<string, { readonly text: string; readonly atMs: number }>()
     for (let queues = this.#awaited(); queues.length > 0; queues = this.#awaited()) {
+      let hasChanged = false
       for (const queue of queues) {
         const text = JSON.stringify(queue.due)
-        if (changes.get(queue.id)?.text !== text) changes.set(queue.id, { text, atMs: this.#waitedMs })
+        if (changes.get(queue.id)?.text !== text) {
+          changes.set(queue.id, { text, atMs: this.#waitedMs })
+          hasChanged = true
+          this.#sleptMs += this.#sleepingMs
+          this.#sleepingMs = 0
+        }
         this.#checkLimits(queue, this.#waitedMs - changes.get(queue.id)!.atMs)
       }
-      const polledMs = await poll(this.#parts.platform)
+      const { polledMs, idleMs } = await poll(this.#parts.platform)
       this.#waitedMs += polledMs
       this.#waitedHereMs += polledMs
+      if (!hasChanged) this.#sleepingMs += idleMs
     }
   }
 
@@ -114,12 +129,14 @@ class JumpWaits {
     const { id, due } = queue
     if (stalledMs >= (this.#stalled.has(id) ? maxFurtherStallMs : maxStallMs)) {
       this.#stalled.add(id)
+      this.#sleepingMs = 0
       this.#giveUp(queue, due, `no handler has begun or ended for ${maxStallMs / 1000} s`)
       // A worker with a free slot can go on beside the handlers that hang.
       if (due.some(({ isRunning }) => !isRunning)) this.#abandoned.set(id, [])
       return
     }
     if (this.#abandoned.has(id)) return
+    if (queue.hasRetries) this.#sleptMs = 0
     const reason = this.#overloadOf(queue)
     if (reason !== undefined) {
       const { running = [], waiting = [] } = Object.groupBy(due, ({ isRunning }) => (isRunning ? 'running' : 'waiting'))
@@ -137,6 +154,7 @@ class JumpWaits {
   #overloadOf(queue: WorkedQueue): string | undefined {
     if (queue.addedCount > this.#maxAddedCountOf(queue)) return `over ${maxNewJobs} jobs were added during this call`
     if (queue.due.some(({ retryCount }) => retryCount > maxRetries)) return `a job was retried over ${maxRetries} times`
+    if (this.#sleptMs >= maxSleepMs) return `handlers have slept for ${maxSleepMs / 1000} s in all`
     if (this.#waitedHereMs >= maxWaitMsPerMoment)
       return `it has waited for handlers for ${maxWaitMsPerMoment / 1000} s at one moment`
     return this.#waitedMs >= maxWaitMsPerJump
@@ -192,11 +210,11 @@ function isAmong(jobs: DueJobs, earlier: readonly DueJobs[]): boolean {
   )
 }
 
-/** Pauses, and returns the time that counts towards the limits. */
-async function poll({ clock, timers, loopTimes }: WaitPlatform): Promise<number> {
+/** Pauses. Returns the time that counts towards the limits, and the idle part of it. */
+async function poll({ clock, timers, loopTimes }: WaitPlatform): Promise<{ polledMs: number; idleMs: number }> {
   const [startMs, startBusyMs] = [clock.monotonic(), loopTimes?.().busyMs ?? 0]
   await pause(timers, pollMs, { keepsAlive: true })
   const busyMs = (loopTimes?.().busyMs ?? 0) - startBusyMs
   const idleMs = Math.max(0, clock.monotonic() - startMs - busyMs)
-  return Math.min(maxPollMs, idleMs + busyShare * busyMs)
+  return { polledMs: Math.min(maxPollMs, idleMs + busyShare * busyMs), idleMs: Math.min(maxPollMs, idleMs) }
 }

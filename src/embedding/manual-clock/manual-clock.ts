@@ -34,7 +34,7 @@ export function createManualClock(
 ): ManualClock {
   const startMs = option === 'manual' ? real.clock.now() : Number(knownOptions('clock', option).startAt)
   const { platform, still, running, advance, waitFor } = createManualPlatform(real, startMs)
-  const hold = new RequestHold(next)
+  const hold = new RequestHold(next, () => broker()?.parts.schedules.deliveredCount ?? 0)
   const queues = new WorkedQueues(hold, broker)
   const jobWaits = new JobWaits(queues, real, (message) => process.emitWarning(message, { code: 'ROOKERY_JOBS_LEFT' }))
   let busyGroupIds: ReadonlySet<string> = new Set()

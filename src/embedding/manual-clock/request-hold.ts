@@ -3,24 +3,31 @@ import { type Deferred, deferred } from '../../foundation/base/index.ts'
 
 /** The requests that one jump serves while it moves. A count gives the same result on every machine, which a time would not. */
 const maxRequests = 1000
+/** A record that the jump has made due may be fetched, handled in a transaction and committed. */
+const moreRequestsPerDelivery = 20
 
 /**
  * Keeps busy clients from holding up a long jump of the manual clock.
  *
  * After each step, `advance` waits until the broker is quiet. A client that sends without a pause never lets it be, and a
  * consumer that joins again after every session timeout adds a step for each 45 s. So after `maxRequests`, new requests wait
- * for the jump's end. Whenever the jump stands still for workers, all clients are served, because a handler may use any of them.
+ * for the jump's end. A consumer that only keeps up with scheduled records is not held, because each of those raises the limit.
+ * Whenever the jump stands still for workers, all clients are served, because a handler may use any of them.
  */
 export class RequestHold implements Interceptor {
   readonly #next: Interceptor
+  readonly #deliveredCount: () => number
   /** Undefined between jumps. */
   #requestCount: number | undefined
+  /** The schedules' deliveries when the jump began. */
+  #deliveredBefore = 0
   #isLifted = false
   #hold: Deferred<void> | undefined
   #lastJump: Promise<void> = Promise.resolve()
 
-  constructor(next: Interceptor) {
+  constructor(next: Interceptor, deliveredCount: () => number) {
     this.#next = next
+    this.#deliveredCount = deliveredCount
   }
 
   get isActive(): boolean {
@@ -31,6 +38,7 @@ export class RequestHold implements Interceptor {
   during(jump: () => Promise<void>): Promise<void> {
     const ended = this.#lastJump.then(async () => {
       this.#requestCount = 0
+      this.#deliveredBefore = this.#deliveredCount()
       try {
         await jump()
       } finally {
@@ -58,8 +66,10 @@ export class RequestHold implements Interceptor {
       this.#next.isActive ? this.#next.intercept(served, request, context) : served.handle(request as never, context)
     // The jump may be waiting for a request that the broker sends to itself.
     const isOwn = context.connection.isInProcess === true || context.session.isCurrentBroker
-    if (this.#requestCount === undefined || this.#isLifted || isOwn || ++this.#requestCount <= maxRequests)
-      return handle()
+    if (this.#requestCount === undefined || this.#isLifted || isOwn) return handle()
+    const limit = maxRequests + moreRequestsPerDelivery * Math.max(0, this.#deliveredCount() - this.#deliveredBefore)
+    // No request may overtake one that is held.
+    if (++this.#requestCount <= limit && this.#hold === undefined) return handle()
     this.#hold ??= deferred()
     return this.#hold.promise.then(handle)
   }

@@ -23,6 +23,8 @@ export interface WorkedQueue {
   readonly groupId: string
   readonly topic: string
   readonly due: readonly DueJobs[]
+  /** A job is being retried, now or later. */
+  readonly hasRetries: boolean
   /** The offsets that were ever taken. A scheduled job takes up to two, because it is delivered in a transaction. */
   readonly addedCount: number
   /** At least the number of jobs that are scheduled for the topic. */
@@ -141,7 +143,8 @@ function queueOf(broker: ObservedBroker, id: string, groupId: string, topic: Top
       .reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
   }
   const addedCount = logs.reduce((sum, { endOffset }) => sum + endOffset, 0)
-  return { id, groupId, topic: topic.name, due, addedCount, scheduledCount }
+  const hasRetries = logs.some(({ partition }) => share.hasRetries({ groupId, topicId: topic.topicId, partition }))
+  return { id, groupId, topic: topic.name, due, hasRetries, addedCount, scheduledCount }
 }
 
 function logsOf(broker: ObservedBroker, { name, partitions }: TopicImage) {

@@ -105,6 +105,19 @@ test('a jump gives up a handler that hangs, says so, and lets its lock expire', 
   ])
 })
 
+test('a jump does not wait for a whole backlog of slow jobs, says so, and none runs twice', async () => {
+  await using site = await startSite()
+  let isSlow = true
+  const values: number[] = []
+  await site.work({}, (job) => sleep(isSlow ? 500 : 0, values.push(job.json())))
+  await site.queue.addMany(Array.from({ length: 50 }, (_, value) => ({ value })))
+  await site.broker.clock.advance(hourMs)
+  expect(site.warnings()).toEqual([expect.stringContaining('handlers have slept for 2 s in all')])
+  isSlow = false
+  await site.broker.waitForQueue('mailers', 'mail', { timeoutMs: 60_000 })
+  expect([values.length, new Set(values).size]).toEqual([50, 50])
+})
+
 test('a job for each minute runs 1,440 times in a jump of a day', { tags: 'long' }, async () => {
   await using site = await startSite()
   let runCount = 0

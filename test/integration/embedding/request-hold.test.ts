@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { connect } from '../../../src/client.ts'
+import { RequestHold } from '../../../src/embedding/manual-clock/request-hold.ts'
 import { startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 
@@ -44,4 +45,15 @@ test('clients are served while calls of clock.advance keep overlapping', async (
   }
   isAdvancing = false
   await advancing
+})
+
+test('a client that only keeps up with a repeated record is not held, however long the jump', async () => {
+  let deliveredCount = 0
+  const hold = new RequestHold({ isActive: false } as never, () => deliveredCount)
+  const send = () => hold.intercept({ handle: () => 'none' } as never, {}, { connection: {}, session: {} } as never)
+  await hold.during(async () => {
+    for (; deliveredCount < 1440; deliveredCount++) expect([send(), send(), send()]).toEqual(['none', 'none', 'none'])
+    // A client that never pauses still is.
+    expect(Array.from({ length: 30_000 }, send).at(-1)).toBeInstanceOf(Promise)
+  })
 })

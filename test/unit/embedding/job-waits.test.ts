@@ -13,7 +13,8 @@ function setUp(dueAt: (nowMs: number) => DueJobs[], { pollMs = 10, busyMs = 0 } 
   const queue = () => {
     const due = dueAt(polls * pollMs)
     const addedCount = due[0]?.lastOffset ?? 0
-    return { id: 'q', groupId: 'mailers', topic: 'mail', due, addedCount, scheduledCount: () => 500 }
+    const hasRetries = due.some(({ retryCount }) => retryCount > 0)
+    return { id: 'q', groupId: 'mailers', topic: 'mail', due, hasRetries, addedCount, scheduledCount: () => 500 }
   }
   const set = (_delayMs: number, callback: () => void) => {
     polls++
@@ -58,7 +59,13 @@ test.for([
 })
 
 test.for([
-  ['slow handlers', (nowMs: number) => job(Math.floor(nowMs / 1000)), 11_000, 'for 10 s at one moment'],
+  ['slow handlers', (nowMs: number) => job(Math.floor(nowMs / 100)), 2400, 'slept for 2 s in all'],
+  [
+    'slow retries',
+    (nowMs: number) => job(Math.floor(nowMs / 1000), { retryCount: 1 }),
+    11_000,
+    'for 10 s at one moment',
+  ],
   ['new jobs', (nowMs: number) => job(nowMs), 5020, 'over 2000 jobs were added'],
   ['retries', (nowMs: number) => job(0, { retryCount: nowMs / 10 }), 2020, 'retried over 200 times'],
 ] as const)('a jump ends beside %s without end, and says why', async ([, dueAt, tookMs, reason]) => {

@@ -162,6 +162,11 @@ export class PartitionLeader {
     return [...due, { firstOffset, lastOffset: endOffset - 1, state: 'available', deliveryCount: 0, acquiredMs: 0 }]
   }
 
+  /** True while a job that a worker has given back for later has not ended. */
+  get hasRetries(): boolean {
+    return this.#state.unfinished.some(({ retry }) => retry !== undefined)
+  }
+
   /** More of the log is readable, the replica's role has changed, or records were freed. */
   onChanged(): void {
     if (this.#isWakeDue) return

@@ -148,6 +148,10 @@ export class ShareService implements ShareObserver {
     return this.#parts?.leaders.get(key)?.due
   }
 
+  hasRetries(key: SharePartitionKey): boolean {
+    return this.#parts?.leaders.get(key)?.hasRetries === true
+  }
+
   /** See `PartitionLeaders.survey`. */
   async survey(key: SharePartitionKey, budget: SurveyBudget): Promise<JobSurvey | undefined> {
     // Asking for the state would create its topic.

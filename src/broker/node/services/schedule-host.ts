@@ -63,6 +63,10 @@ export class ScheduleHost {
 
   readonly lookUp: Schedules['lookUp'] = async (...input) => await this.#schedules?.lookUp(...input)
 
+  get deliveredCount(): number {
+    return this.#schedules?.deliveredCount ?? 0
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#schedules?.stop()
