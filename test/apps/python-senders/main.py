@@ -1,5 +1,6 @@
 """Usage: main.py librdkafka|aiokafka BOOTSTRAP. Sends records on command; test/oracle/refusals/senders.ts describes the lines."""
 import asyncio
+import logging
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -8,6 +9,17 @@ from confluent_kafka import KafkaException, Producer
 
 client, bootstrap = sys.argv[1:]
 producers = {}
+
+
+class RetryReporter(logging.Handler):
+    """aiokafka shows a retry only in its log."""
+
+    def emit(self, record):
+        if "retrying" in record.msg and record.args and hasattr(record.args[0], "topic"):
+            print("retrying", record.args[0].topic, flush=True)
+
+
+logging.getLogger("aiokafka.producer.sender").addHandler(RetryReporter())
 
 
 def records_of(sends):

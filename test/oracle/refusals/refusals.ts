@@ -1,5 +1,4 @@
 /** The refusals that applications meet, and one producer's way through one of them. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { Cluster } from '../../../src/client/engine/index.ts'
 import type { KafkaClient } from '../../../src/foundation/network/index.ts'
@@ -75,8 +74,8 @@ interface Refusal {
   end?(topic: Topic): Promise<void>
   /** Clients retry it, so they get a short timeout. */
   readonly isRetried?: true
-  /** These clients never give up. */
-  readonly retriedUntilEndBy?: readonly ClientName[]
+  /** True if the client never gives up in this case. */
+  isRetriedUntilEnd?(each: Case): boolean
 }
 
 const denial = (topic: Topic) => `deny ANONYMOUS write topic ${topic.name}`
@@ -92,7 +91,7 @@ export const refusals = {
     },
     end: (topic) => topic.create(),
     isRetried: true,
-    retriedUntilEndBy: ['aiokafka', 'platformatic'],
+    isRetriedUntilEnd: ({ client, position }: Case): boolean => client === 'platformatic' && position === 'first',
   },
   denied: {
     async begin(topic) {
@@ -115,7 +114,7 @@ export const refusals = {
     begin: (topic) => topic.set('min.insync.replicas', '2', 'NOT_ENOUGH_REPLICAS'),
     end: (topic) => topic.set('min.insync.replicas', '1', 'NONE'),
     isRetried: true,
-    retriedUntilEndBy: ['aiokafka', 'platformatic'],
+    isRetriedUntilEnd: ({ client }: Case): boolean => client === 'aiokafka' || client === 'platformatic',
   },
   // The sends exceed it by enough for a throttle of about a second.
   quota: {
@@ -152,11 +151,8 @@ let topicCount = 0
  * A send of 15 kB, which fills a batch, meets the refusal. Two smaller sends are in flight behind it. When all three have ended, the
  * refusal ends, and the producer sends once more.
  */
-export async function runCase(
-  servers: string,
-  sender: Sender,
-  { client, refusal: name, position }: Case,
-): Promise<Result> {
+export async function runCase(servers: string, sender: Sender, each: Case): Promise<Result> {
+  const { client, refusal: name, position } = each
   const refusal: Refusal = refusals[name]
   const admin = await connect(servers, 60_000)
   using _closing = { [Symbol.dispose]: () => admin.close() }
@@ -175,9 +171,12 @@ export async function runCase(
   const large = Array.from({ length: 15 }, (_, index) =>
     record(`a${index}`, 1000, index !== 7 || name !== 'invalid-record'),
   )
+  const retryCount = sender.retryCountOf(topic.name)
   const refused = send(large, [record('b', 2000)], [record('c', 2000)])
-  // Such a client shows nothing while it retries. It succeeds however long the refusal lasts.
-  await (refusal.retriedUntilEndBy?.includes(client) ? Promise.race([refused, sleep(6000)]) : refused)
+  // Such a client succeeds however long the refusal lasts. There are three sends, and each may retry by itself.
+  if (refusal.isRetriedUntilEnd?.(each))
+    await expect.poll(() => sender.retryCountOf(topic.name) - retryCount).toBeGreaterThanOrEqual(3)
+  else await refused
   await refusal.end?.(topic)
   const refusedMs = await refused
   const nextMs = await send([record('next', 10)])

@@ -27,6 +27,8 @@ export interface Sender extends AsyncDisposable {
    * Resolves with 'ok' or the client's name of the error, for each record. A topic's first call sets its timeout.
    */
   send(topic: string, timeoutMs: number, sends: readonly (readonly SentRecord[])[]): Promise<string[]>
+  /** The number of times that the topic's producer was refused and has tried again. Only aiokafka and @platformatic/kafka count. */
+  retryCountOf(topic: string): number
 }
 
 const javaPath = `${join(builtApps, 'java-groups')}:${join(builtApps, 'java-groups/jars/*')}`
@@ -50,8 +52,9 @@ export const senders = {
       }
     }),
   platformatic: (servers) =>
-    inProcess(async (topic) => {
+    inProcess(async (topic, _timeoutMs, onRetry) => {
       const producer = new Producer({ clientId: topic, bootstrapBrokers: [servers], idempotent: true, timeout: 60_000 })
+      producer.on('client:performWithRetry:retry', onRetry)
       return {
         send: (records) =>
           forAll(records, producer.send({ messages: records.map((each) => ({ ...messageOf(each), topic })) })),
@@ -86,6 +89,7 @@ async function ofProgram(command: string, args: readonly string[]): Promise<Send
       await program.until(() => answers().length > count, `the sends to ${topic} have ended`, 120_000)
       return answers()[count]!.split(' ').slice(1)
     },
+    retryCountOf: (topic) => program.lines().filter((line) => line === `retrying ${topic}`).length,
     [Symbol.asyncDispose]: stop,
   }
 }
@@ -96,11 +100,15 @@ interface LocalProducer {
   close(): Promise<unknown>
 }
 
-async function inProcess(open: (topic: string, timeoutMs: number) => Promise<LocalProducer>): Promise<Sender> {
+async function inProcess(
+  open: (topic: string, timeoutMs: number, onRetry: () => void) => Promise<LocalProducer>,
+): Promise<Sender> {
   const producers = new Map<string, LocalProducer>()
+  const retried: string[] = []
   return {
+    retryCountOf: (topic) => retried.filter((each) => each === topic).length,
     async send(topic, timeoutMs, sends) {
-      const producer = producers.get(topic) ?? (await open(topic, timeoutMs))
+      const producer = producers.get(topic) ?? (await open(topic, timeoutMs, () => retried.push(topic)))
       producers.set(topic, producer)
       const pending = sends.flatMap((records) => producer.send(records))
       return await Promise.all(pending.map((each) => each.then(() => 'ok', nameOf)))
