@@ -39,7 +39,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     'cluster-members': members('Member', 'cluster-types.ts', 'Cluster'),
     'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
   },
-  'docs/reference/benchmarks.md': measured('failover', 'rates', 'applications', 'jobs', 'cloud', 'start'),
+  'docs/reference/benchmarks.md': measured('rates', 'applications', 'jobs', 'cloud', 'start'),
   'docs/reference/commands.md': { commands },
   'docs/reference/node-consumer.md': {
     'consume-options': members('Option', '../client/api/consume-types.ts', 'ConsumeOptions'),
@@ -118,10 +118,10 @@ function commands(): string {
         const name = argument.variadic ? `${argument.name()}...` : argument.name()
         return argument.required ? `<${name}>` : `[${name}]`
       })
-      rows.push([`\`rookery ${[path, ...given].join(' ')}\``, leaf.description()])
+      rows.push([code([path, ...given].join(' ')), leaf.description()])
     }
   }
-  return table(['Command', 'Does'], rows)
+  return table(['Command of `rookery`', 'Does'], rows)
 }
 
 function defaults(): string {
