@@ -1,7 +1,9 @@
 /**
- * An operator who removes files from a log directory: a partition's folder, or the checkpoints. The node is stopped, or runs, or
- * runs with a full disk. While another replica has the records, the history's checkers demand all of them. If every replica
- * loses its folder, each of those nodes must name the partition in its log, and the partition must take writes again.
+ * An operator who removes files from a log directory: a partition's folder, or the checkpoints, those at times on all nodes.
+ * The node is stopped, or runs, or runs with a full disk.
+ *
+ * While another replica has the records, the history's checkers demand all of them. If every replica loses its folder,
+ * each of those nodes must name the partition in its log, and the partition must take writes again.
  */
 import { FileError } from '../../../../src/foundation/platform/index.ts'
 import type { Logger } from '../../../../src/foundation/telemetry/index.ts'

@@ -4,6 +4,8 @@
  * With one of the faults `directory-*`, each broker has two log directories, and one of them fails for some seconds. Meanwhile
  * the clients of `tenants.ts` go on deleting and creating topics, trimming, compacting and moving logs. `agreement.ts` compares
  * memory and disk whenever a directory is online again, and a later kill shows what a start makes of the files.
+ *
+ * With `tiny-limits`, the caches of indexes and of the newest batches hold almost nothing, and few files may be open.
  */
 import { RookeryError } from '../../../../../src/foundation/base/index.ts'
 import {

@@ -1,6 +1,9 @@
 /**
  * The operator of the swarm, who makes mistakes. Unless a command named those records, each acknowledged record must
  * still be in some file afterwards, and undoing the slip by the manual must bring it back.
+ *
+ * The faults `slip-*` are wrong settings, swapped volumes, lost or restored metadata, and commands in the middle of a move. One
+ * that hits all nodes is the last act of its seed.
  */
 import type { OwnFault } from '../../cluster/nemesis.ts'
 import type { LastAct } from '../../cluster/run.ts'

@@ -2,6 +2,24 @@
  * The part of the swarm that searches for one kind of fault: code checks something, time passes, and the code acts on
  * the old result. `cluster/long-faults.ts` and `platform/slow-calls.ts` make the time pass. The clients here are those
  * that would notice.
+ *
+ * Time passes because:
+ * - `long-cut`: a node is cut off from the others for 13 to 65 s. Clients still reach it, and their connections are reset.
+ * - `long-pause`: a node freezes for 4 to 35 s, and then often hears its clients before its peers.
+ * - `late-metadata`: the quorum's messages reach one node late, or in bursts. It gets many changes in one step.
+ * - `snapshots`: the metadata log is so short that a node which lags gets the changes as a snapshot.
+ * - `slow-calls`: for the first 90 s, some kinds of file call or offloaded task are at times a thousand times slower, up to 600 ms.
+ *
+ * The clients, and what they are promised:
+ * - `roaming` ask any node for the coordinator before each request, as kafkajs does. Confirmed transactions and offsets hold.
+ * - `hasty-producers` pipeline from the first batch, with old timestamps or none. Records are in order and once.
+ * - `admins` make opposite changes of ACLs, users, settings and `min.insync.replicas` through different nodes. A confirmed
+ *   change holds until a later one.
+ * - `recreated-topics` delete a topic during offset commits, create it again, and lift its retention. The offsets go, and the new
+ *   records stay.
+ * - `sparse-records` write about as often as records expire. A record stays for its retention.
+ * - `newcomers` start consumers, workers and transactions of our client at any time, in groups of up to three. Each finishes its
+ *   work, also while a node stays cut off.
  */
 
 import { ReplicaManager } from '../../../../../src/broker/replication/index.ts'
