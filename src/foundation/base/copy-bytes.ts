@@ -19,3 +19,10 @@ export function copyChunks(chunks: readonly Buffer[], target: Buffer, at: number
   }
   return position
 }
+
+/** The bytes of all `chunks` together. */
+export function byteLengthOf(chunks: readonly Uint8Array[]): number {
+  let bytes = 0
+  for (let i = 0; i < chunks.length; i++) bytes += chunks[i]!.length
+  return bytes
+}

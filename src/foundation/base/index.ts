@@ -28,7 +28,7 @@ export {
   type TlsOptions,
 } from './client-api.ts'
 export { Coalesced } from './coalesced.ts'
-export { copyBytes, copyChunks } from './copy-bytes.ts'
+export { byteLengthOf, copyBytes, copyChunks } from './copy-bytes.ts'
 export { Deque } from './deque.ts'
 export { parseDuration } from './duration.ts'
 export { errorOf, messageOf, RookeryError, UsageError } from './errors.ts'

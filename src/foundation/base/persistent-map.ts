@@ -172,8 +172,12 @@ function find<K, V>(root: Branch<K, V>, hash: number, key: K): Leaf<K, V> | unde
     const child = branch.children[position(branch.bitmap, bit)]
     if (child instanceof Branch) branch = child
     else if (child instanceof Leaf) return child.key === key ? child : undefined
-    else return child?.leaves.find((leaf) => leaf.key === key)
+    else return child && findAmong(child.leaves, key)
   }
+}
+
+function findAmong<K, V>(leaves: readonly Leaf<K, V>[], key: K): Leaf<K, V> | undefined {
+  return leaves.find((leaf) => leaf.key === key)
 }
 
 function put<K, V>(owner: EditOwner, branch: Branch<K, V>, shift: number, leaf: Leaf<K, V>): Branch<K, V> {
@@ -273,10 +277,10 @@ function position(bitmap: number, bit: number): number {
 
 /** FNV-1a over the UTF-16 units, or the number's low bits; then mixed, so that every level gets good bits. */
 function hashOf(key: string | number): number {
-  let hash = 0x811c9dc5
+  let hash = 0x811c9dc5 | 0
   if (typeof key === 'number') hash ^= key
   else for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
-  return (hash ^ (hash >>> 16)) >>> 0
+  return hash ^ (hash >>> 16)
 }

@@ -1,6 +1,6 @@
 import { keepHiddenClass } from '../../base/index.ts'
 import { crc32cOf } from '../checksums/crc32c.ts'
-import { int16At, int32At, int64At, joinInt64, setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
+import { int16At, int32At, int64In, setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
 
 /**
  * Record batch, format 2. Byte offsets from its first byte; big-endian.
@@ -45,7 +45,9 @@ export const batchBits = {
   control: controlBit,
 } as const
 
-const noMemory = new DataView(new ArrayBuffer(0))
+type Memory = Pick<DataView, 'getInt16' | 'getInt32'>
+
+const noMemory: DataView = new DataView(new ArrayBuffer(0))
 /** Creating a DataView is slow, and the batches of a request lie in the same memory. */
 let lastBuffer: ArrayBufferLike = noMemory.buffer
 let lastMemory: DataView = noMemory
@@ -56,6 +58,11 @@ function memoryOf({ buffer }: Buffer): DataView {
     lastMemory = new DataView(buffer)
   }
   return lastMemory
+}
+
+/** A header that is cut off is read byte by byte: its missing bytes count as zeros. */
+function bytewise(buffer: Buffer): Memory {
+  return { getInt16: (at) => int16At(buffer, at), getInt32: (at) => int32At(buffer, at) }
 }
 
 function hasHeader(buffer: Buffer, position: number): boolean {
@@ -72,9 +79,10 @@ export class BatchView {
   #buffer: Buffer
   #position: number
   /** The memory of `#buffer`. A DataView reads a field five times as fast as single bytes do. */
-  #memory: DataView = noMemory
+  #memory: Memory = noMemory
   /** Position of the header in `#memory`. */
   #at = 0
+  #isWhole = false
 
   constructor(buffer: Buffer, position = 0) {
     this.#buffer = buffer
@@ -84,7 +92,7 @@ export class BatchView {
 
   /** Points this view at the batch at `position`. */
   moveTo(buffer: Buffer, position: number): this {
-    const isSameMemory = buffer === this.#buffer && this.#memory !== noMemory && hasHeader(buffer, position)
+    const isSameMemory = buffer === this.#buffer && this.#isWhole && hasHeader(buffer, position)
     this.#at += position - this.#position
     this.#buffer = buffer
     this.#position = position
@@ -94,24 +102,10 @@ export class BatchView {
 
   #locate(): void {
     const buffer = this.#buffer
-    this.#memory = hasHeader(buffer, this.#position) ? memoryOf(buffer) : noMemory
-    this.#at = buffer.byteOffset + this.#position
-  }
-
-  // A header that is cut off is read byte by byte: its missing bytes count as zeros.
-
-  #int16(at: number): number {
-    return this.#memory === noMemory ? int16At(this.#buffer, this.#position + at) : this.#memory.getInt16(this.#at + at)
-  }
-
-  #int32(at: number): number {
-    return this.#memory === noMemory ? int32At(this.#buffer, this.#position + at) : this.#memory.getInt32(this.#at + at)
-  }
-
-  #int64(at: number): number {
-    const memory = this.#memory
-    if (memory === noMemory) return int64At(this.#buffer, this.#position + at)
-    return joinInt64(memory.getInt32(this.#at + at), memory.getUint32(this.#at + at + 4))
+    const isWhole = hasHeader(buffer, this.#position)
+    this.#isWhole = isWhole
+    this.#memory = isWhole ? memoryOf(buffer) : bytewise(buffer)
+    this.#at = (isWhole ? buffer.byteOffset : 0) + this.#position
   }
 
   get buffer(): Buffer {
@@ -124,11 +118,11 @@ export class BatchView {
 
   /** The whole batch, header included. */
   get sizeBytes(): number {
-    return this.#int32(8) + lengthOverhead
+    return this.#memory.getInt32(this.#at + 8) + lengthOverhead
   }
 
   get baseOffset(): number {
-    return this.#int64(0)
+    return int64In(this.#memory, this.#at)
   }
 
   /** Inclusive. */
@@ -137,7 +131,7 @@ export class BatchView {
   }
 
   get leaderEpoch(): number {
-    return this.#int32(12)
+    return this.#memory.getInt32(this.#at + 12)
   }
 
   get magic(): number {
@@ -146,11 +140,11 @@ export class BatchView {
 
   /** 0 to 2^32 - 1. */
   get crc(): number {
-    return this.#int32(crcAt) >>> 0
+    return this.#memory.getInt32(this.#at + crcAt) >>> 0
   }
 
   get attributes(): number {
-    return this.#int16(attributesAt)
+    return this.#memory.getInt16(this.#at + attributesAt)
   }
 
   /** 0 to 7; `codecById` knows which of them are codecs. */
@@ -178,15 +172,15 @@ export class BatchView {
 
   /** Last offset minus base offset, 0 or more. After compaction it can exceed the record count. */
   get lastOffsetDelta(): number {
-    return this.#int32(23)
+    return this.#memory.getInt32(this.#at + 23)
   }
 
   get baseTimestamp(): number {
-    return this.#int64(27)
+    return int64In(this.#memory, this.#at + 27)
   }
 
   get maxTimestamp(): number {
-    return this.#int64(maxTimestampAt)
+    return int64In(this.#memory, this.#at + maxTimestampAt)
   }
 
   /** True if only decompression can confirm `maxTimestamp`. */
@@ -204,15 +198,15 @@ export class BatchView {
 
   /** -1: the producer is not idempotent. */
   get producerId(): number {
-    return this.#int64(43)
+    return int64In(this.#memory, this.#at + 43)
   }
 
   get producerEpoch(): number {
-    return this.#int16(51)
+    return this.#memory.getInt16(this.#at + 51)
   }
 
   get baseSequence(): number {
-    return this.#int32(53)
+    return this.#memory.getInt32(this.#at + 53)
   }
 
   /** Inclusive; 2^31 - 1 is followed by 0. */
@@ -221,7 +215,7 @@ export class BatchView {
   }
 
   get recordCount(): number {
-    return this.#int32(57)
+    return this.#memory.getInt32(this.#at + 57)
   }
 
   /** A slice of the buffer. */
@@ -342,8 +336,8 @@ export function isTransactionalBatch(records: Buffer): boolean {
 /** The offset after the last of `batches`, which must not be empty. A damaged length ends the walk at its batch. */
 export function endOffsetOf(batches: Buffer): number {
   const view = new BatchView(batches)
-  while (view.sizeBytes > 0 && view.position + view.sizeBytes < batches.length) {
-    view.moveTo(batches, view.position + view.sizeBytes)
+  for (let size = view.sizeBytes; size > 0 && view.position + size < batches.length; size = view.sizeBytes) {
+    view.moveTo(batches, view.position + size)
   }
   return view.lastOffset + 1
 }

@@ -115,7 +115,7 @@ export class RecordTally {
 }
 
 function int64Of(results: DataView, at: number): number {
-  return joinInt64(results.getInt32(at + 4, true), results.getUint32(at, true))
+  return joinInt64(results.getInt32(at + 4, true), results.getInt32(at, true))
 }
 
 keepHiddenClass(new RecordTally(0))

@@ -3,8 +3,9 @@
  * could delete or acknowledge records. Each is the CRC-32C of its values as big-endian doubles.
  */
 
+import { int32At } from '../encoding/int64.ts'
 import type { ReplicateRequest, ReplicateResponse } from '../messages/replicate.ts'
-import { crc32c } from './crc32c.ts'
+import { crc32cOf } from './crc32c.ts'
 
 type Pushed = ReplicateResponse['partitions'][number]
 
@@ -21,58 +22,90 @@ interface CheckedResponse {
 const uncoveredBytes = 17
 const lengthEnd = 12
 
-const scratch = new Uint8Array(4096)
+const scratchBytes = 4096
+const scratch = new Uint8Array(scratchBytes)
 const scratchView = new DataView(scratch.buffer)
 let filledBytes = 0
 let crc = 0
 
 export function requestChecksum(request: Omit<ReplicateRequest, 'checksum'>): number {
-  const { replicaId, replicaEpoch, thread, threadCount, window, maxWaitMs, maxBytes, partitionMaxBytes } = request
-  add(replicaId, replicaEpoch, thread, threadCount, window, maxWaitMs, maxBytes, partitionMaxBytes)
-  add(request.doneBytes, request.ended.length, request.subscriptions.length)
-  for (const id of request.ended) add(id)
-  for (const each of request.subscriptions) {
-    for (let i = 0; i < each.topicId.length; i++) add(each.topicId.charCodeAt(i))
-    add(each.id, each.partition, each.currentLeaderEpoch, each.fetchOffset, each.lastFetchedEpoch)
-    add(each.logStartOffset, each.maxReadOffset)
-  }
-  for (const each of request.progress) add(each.id, each.storedOffset, each.logStartOffset, each.maxReadOffset)
+  const { ended, subscriptions, progress } = request
+  add(request.replicaId)
+  add(request.replicaEpoch)
+  add(request.thread)
+  add(request.threadCount)
+  add(request.window)
+  add(request.maxWaitMs)
+  add(request.maxBytes)
+  add(request.partitionMaxBytes)
+  add(request.doneBytes)
+  add(ended.length)
+  add(subscriptions.length)
+  ended.forEach(add)
+  subscriptions.forEach(addSubscription)
+  progress.forEach(addProgress)
   return finish()
 }
 
+function addSubscription(subscription: ReplicateRequest['subscriptions'][number]): void {
+  const { topicId } = subscription
+  for (let i = 0; i < topicId.length; i++) add(topicId.charCodeAt(i))
+  add(subscription.id)
+  add(subscription.partition)
+  add(subscription.currentLeaderEpoch)
+  add(subscription.fetchOffset)
+  add(subscription.lastFetchedEpoch)
+  add(subscription.logStartOffset)
+  add(subscription.maxReadOffset)
+}
+
+function addProgress(progress: ReplicateRequest['progress'][number]): void {
+  add(progress.id)
+  add(progress.storedOffset)
+  add(progress.logStartOffset)
+  add(progress.maxReadOffset)
+}
+
 export function responseChecksum({ errorCode, partitions }: CheckedResponse): number {
-  add(errorCode, partitions.length)
-  for (const { id, errorCode, offset, highWatermark, logStartOffset, divergingEpoch, records } of partitions) {
-    add(
-      id,
-      errorCode,
-      offset,
-      highWatermark,
-      logStartOffset,
-      divergingEpoch?.epoch ?? -1,
-      divergingEpoch?.endOffset ?? -1,
-    )
-    if (Buffer.isBuffer(records)) addBatches(records)
-    else if (records !== null) for (const chunk of records) addBatches(chunk)
-  }
+  add(errorCode)
+  add(partitions.length)
+  partitions.forEach(addPartition)
   return finish()
+}
+
+function addPartition(partition: CheckedResponse['partitions'][number]): void {
+  const { divergingEpoch, records } = partition
+  add(partition.id)
+  add(partition.errorCode)
+  add(partition.offset)
+  add(partition.highWatermark)
+  add(partition.logStartOffset)
+  add(divergingEpoch?.epoch ?? -1)
+  add(divergingEpoch?.endOffset ?? -1)
+  if (Buffer.isBuffer(records)) addBatches(records)
+  else records?.forEach(addBatches)
 }
 
 function addBatches(bytes: Buffer): void {
   for (let at = 0; at + uncoveredBytes <= bytes.length; ) {
-    const length = bytes.readUInt32BE(at + 8)
-    add(bytes.readInt32BE(at), bytes.readInt32BE(at + 4), length, bytes.readInt32BE(at + 12), bytes[at + 16]!)
+    const length = int32At(bytes, at + 8) >>> 0
+    add(int32At(bytes, at))
+    add(int32At(bytes, at + 4))
+    add(length)
+    add(int32At(bytes, at + 12))
+    add(bytes[at + 16]!)
     at += lengthEnd + length
   }
 }
 
-function add(...values: number[]): void {
-  if (filledBytes + 8 * values.length > scratch.length) flush()
-  for (let i = 0; i < values.length; i++, filledBytes += 8) scratchView.setFloat64(filledBytes, values[i]!)
+function add(value: number): void {
+  if (filledBytes === scratchBytes) flush()
+  scratchView.setFloat64(filledBytes, value)
+  filledBytes += 8
 }
 
 function flush(): void {
-  crc = crc32c(scratch.subarray(0, filledBytes), crc)
+  crc = crc32cOf(scratch, 0, filledBytes, crc)
   filledBytes = 0
 }
 

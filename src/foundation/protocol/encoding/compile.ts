@@ -1,5 +1,6 @@
 import { assert } from '../../base/index.ts'
 import { UnsupportedFieldError } from '../faults.ts'
+import { type FixedField, fixedFieldHelpers, fixedTypes, readRunSource, writeRunSource } from './fixed-fields.ts'
 import { cutToFit } from './long-strings.ts'
 import type { Reader } from './reader.ts'
 import type { Field, Fields } from './schema.ts'
@@ -10,7 +11,7 @@ import type { Writer } from './writer.ts'
  * Turns a declaration into one reading and one writing function for one version, as JavaScript source. Generated code
  * reads a struct into local variables and makes the object in one literal, so all objects of a kind have one shape and
  * no field is looked up by name: several times faster than interpreting the declaration. The source holds names and
- * defaults from declarations, never anything from the wire.
+ * defaults from declarations, never anything from the wire. `fixed-fields.ts` writes the source for numbers and booleans.
  *
  * For `topics: array({ name: string(), partitions: arrayOf(int32()) })` in a flexible version it writes:
  *
@@ -38,18 +39,11 @@ export function compileCodec(name: string, fields: Fields, version: number, flex
   const source = new CodecSource(name, version, flexible)
   source.addReader('', fields)
   source.addWriter('', fields)
-  const build = new Function('unsupported', 'empty', 'cutToFit', source.text()) as (
-    unsupported: (field: string) => never,
-    empty: Buffer,
-    cut: typeof cutToFit,
-  ) => Codec
-  return build(
-    (field) => {
-      throw new UnsupportedFieldError(field, version)
-    },
-    Buffer.alloc(0),
-    cutToFit,
-  )
+  const unsupported = (field: string): never => {
+    throw new UnsupportedFieldError(field, version)
+  }
+  const helpers = { ...fixedFieldHelpers, unsupported, cutToFit, empty: Buffer.alloc(0) }
+  return new Function(...Object.keys(helpers), source.text())(...Object.values(helpers)) as Codec
 }
 
 /**
@@ -79,37 +73,50 @@ class CodecSource {
     const lines: string[] = []
     const results: string[] = []
     const tagged: string[] = []
+    const run: FixedField[] = []
     for (const [name, field] of Object.entries(fields)) {
       if (!this.#has(field)) {
         results.push(`${name}: ${defaultSource(field)}`)
         continue
       }
       results.push(`${name}: $${name}`)
-      const value = this.#readSource(`${path}$${name}`, field)
-      if (field.tag === undefined) lines.push(`const $${name} = ${value}`)
-      else {
+      const type = fixedTypes[field.kind]
+      if (field.tag !== undefined) {
         lines.push(`let $${name} = ${defaultSource(field)}`)
-        tagged.push(`case ${field.tag}: $${name} = ${value}; break`)
-      }
+        tagged.push(`case ${field.tag}: $${name} = ${this.#readSource(`${path}$${name}`, field)}; break`)
+      } else if (type !== undefined) run.push({ type, value: `$${name}` })
+      else lines.push(this.#endReadRun(run), `const $${name} = ${this.#readSource(`${path}$${name}`, field)}`)
     }
+    lines.push(this.#endReadRun(run))
     if (this.#flexible) {
       lines.push(
         tagged.length === 0
           ? 'r.skipTags()'
           : `for (let count = r.tagCount(); count > 0; count--) {
               const tag = r.uvarint(), size = r.tagSize(), end = r.position + size
-              switch (tag) { ${tagged.join('\n')}\n default: r.skip(size) }
+              switch (tag) { ${tagged.join('\n')}\n default: r.take(size) }
               r.expectPosition(end)
             }`,
       )
     }
-    this.#functions.push(`function read${path}(r) {\n${lines.join('\n')}\nreturn { ${results.join(', ')} }\n}`)
+    lines.push(`return { ${results.join(', ')} }`)
+    this.#functions.push(`function read${path}(r) {\nconst { view } = r\nlet at\n${lines.join('\n')}\n}`)
+  }
+
+  /** Returns the source that reads the fields of `run`, and empties it. */
+  #endReadRun(run: FixedField[]): string {
+    if (run.length === 0) return ''
+    const sizes = `run${this.#functions.length}`
+    this.#functions.push(`const ${sizes} = [${run.map(({ type }) => type.bytes).join(', ')}]`)
+    return readRunSource(run.splice(0), sizes)
   }
 
   addWriter(path: string, fields: Fields): void {
     const lines: string[] = []
     const tagged: { readonly tag: number; readonly name: string; readonly write: string; readonly differs: string }[] =
       []
+    const run: FixedField[] = []
+    const endRun = () => (run.length === 0 ? '' : writeRunSource(run.splice(0)))
     for (const [name, field] of Object.entries(fields)) {
       const label = JSON.stringify(`${this.#name}${path.replaceAll('$', '.')}.${name}`)
       if (!this.#has(field)) {
@@ -119,32 +126,38 @@ class CodecSource {
         }
         continue
       }
-      lines.push(`const $${name} = v.${name} === undefined ? ${defaultSource(field)} : v.${name}`)
+      lines.push(`const { ${name}: $${name} = ${defaultSource(field)} } = v`)
       const mayBeNull = inRange(field.nullable, this.#version)
       if (field.nullable !== undefined && !mayBeNull) lines.push(`if ($${name} === null) unsupported(${label})`)
       const write = this.#writeSource(`${path}$${name}`, field, `$${name}`)
-      if (field.tag === undefined) lines.push(write)
-      else {
+      const type = fixedTypes[field.kind]
+      if (field.tag !== undefined) {
         const differs = this.#differsSource(`${path}$${name}`, field, `$${name}`)
         tagged.push({ tag: field.tag, name, write, differs })
-      }
+      } else if (type !== undefined) run.push({ type, value: `$${name}` })
+      else lines.push(endRun(), write)
     }
     if (this.#flexible) {
       tagged.sort((a, b) => a.tag - b.tag)
       for (const { name, differs } of tagged) lines.push(`const has$${name} = ${differs}`)
-      lines.push(`w.uvarint(${tagged.map(({ name }) => `(has$${name} ? 1 : 0)`).join(' + ') || 0})`)
-      for (const { tag, name, write } of tagged) {
-        lines.push(`if (has$${name}) { const at = w.beginTag(${tag}); ${write}; w.endTag(at) }`)
-      }
+      assert(tagged.length < 0x80, 'the varint that counts the tags is one byte')
+      run.push({
+        type: fixedTypes.int8!,
+        value: `(${tagged.map(({ name }) => `(has$${name} ? 1 : 0)`).join(' + ') || 0})`,
+      })
     }
-    this.#functions.push(`function write${path}(w, v) {\n${lines.join('\n')}\n}`)
+    lines.push(endRun())
+    for (const { tag, name, write } of this.#flexible ? tagged : []) {
+      lines.push(`if (has$${name}) { const at = w.beginTag(${tag}); ${write}; w.endTag(at) }`)
+    }
+    this.#functions.push(`function write${path}(w, v) {\n${lines.join(';\n')}\n}`)
   }
 
   #has(field: Field): boolean {
     return inRange(field.versions, this.#version)
   }
 
-  /** `int32`, `compactNullableString`: the method of Reader or Writer for a field that is no struct or array. */
+  /** `uuid`, `compactNullableString`: the method of Reader or Writer for a field that is no number, struct or array. */
   #method(field: Field): string {
     const nullable = inRange(field.nullable, this.#version)
     if (field.kind !== 'string' && field.kind !== 'bytes') return field.kind
@@ -153,6 +166,8 @@ class CodecSource {
   }
 
   #readSource(path: string, field: Field): string {
+    const type = fixedTypes[field.kind]
+    if (type !== undefined) return `(at = r.take(${type.bytes}), ${type.read('at')})`
     switch (field.kind) {
       case 'struct': {
         this.addReader(path, field.fields)
@@ -181,13 +196,15 @@ class CodecSource {
       const n = r.${this.#flexible ? 'compactArrayLength' : 'arrayLength'}(${minBytes})
       if (n < 0) ${onNull}
       ${charged ? 'r.chargeObjects(n)' : ''}
-      const a = new Array(n)
-      for (let i = 0; i < n; i++) a[i] = ${element}
+      const a = new Array(n), { view } = r
+      for (let i = 0, at; i < n; i++) a[i] = ${element}
       return a
     }`)
   }
 
   #writeSource(path: string, field: Field, value: string): string {
+    const type = fixedTypes[field.kind]
+    if (type !== undefined) return writeRunSource([{ type, value }])
     // An error message may quote a name that is as long as a string can be.
     if (/errorMessage$/i.test(path)) return `w.${this.#method(field)}(cutToFit(${value}))`
     switch (field.kind) {
@@ -195,7 +212,7 @@ class CodecSource {
         this.addWriter(path, field.fields)
         const write = `write${path}(w, ${value})`
         if (!inRange(field.nullable, this.#version)) return write
-        return `if (${value} === null) w.int8(-1); else { w.int8(1); ${write} }`
+        return `if (${value} === null) w.byte(-1); else { w.byte(1); ${write} }`
       }
       case 'array': {
         this.addWriter(path, field.fields)
@@ -256,18 +273,6 @@ class CodecSource {
 
   #minBytes(field: Field): number {
     switch (field.kind) {
-      case 'int8':
-      case 'boolean':
-        return 1
-      case 'int16':
-      case 'uint16':
-        return 2
-      case 'int32':
-        return 4
-      case 'int64':
-      case 'int64Wide':
-      case 'float64':
-        return 8
       case 'uuid':
         return 16
       case 'string':
@@ -279,6 +284,8 @@ class CodecSource {
         return this.#flexible ? 1 : 4
       case 'struct':
         return inRange(field.nullable, this.#version) ? 1 : this.#minBytesOf(field.fields)
+      default:
+        return fixedTypes[field.kind]!.bytes
     }
   }
 }

@@ -6,16 +6,22 @@
 export const tooHighInt64 = 2 ** 53
 export const tooLowInt64 = -(2 ** 53)
 
-/** Joins the halves of an int64. `high` is signed, `low` unsigned. */
+/** Joins the halves of an int64, both read as int32. */
 export function joinInt64(high: number, low: number): number {
+  // V8 keeps a product with 2^32 in the heap, however small it is, and so all that is computed from it.
+  if (high === low >> 31) return low
   if (high > 0x1fffff) return tooHighInt64
   if (high < -0x200000) return tooLowInt64
-  return high * 0x1_0000_0000 + low
+  return high * 0x1_0000_0000 + (low >>> 0)
 }
 
 /** `value` when it is exact, else the nearer of the two bounds. */
 export function clampInt64(value: number): number {
   return Math.min(Math.max(value, tooLowInt64), tooHighInt64)
+}
+
+export function int64In(view: Pick<DataView, 'getInt32'>, position: number): number {
+  return joinInt64(view.getInt32(position), view.getInt32(position + 4))
 }
 
 // Plain byte access: twice as fast as Buffer.readX, and no DataView has to be made for each buffer.
@@ -29,7 +35,7 @@ export function int32At(bytes: Uint8Array, position: number): number {
 }
 
 export function int64At(bytes: Uint8Array, position: number): number {
-  return joinInt64(int32At(bytes, position), int32At(bytes, position + 4) >>> 0)
+  return joinInt64(int32At(bytes, position), int32At(bytes, position + 4))
 }
 
 export function setInt16(bytes: Uint8Array, position: number, value: number): void {
@@ -46,6 +52,11 @@ export function setInt32(bytes: Uint8Array, position: number, value: number): vo
 
 /** `value`: a whole number from `tooLowInt64` to `tooHighInt64`. */
 export function setInt64(bytes: Uint8Array, position: number, value: number): void {
-  setInt32(bytes, position, Math.floor(value / 0x1_0000_0000))
+  setInt32(bytes, position, highHalfOf(value))
   setInt32(bytes, position + 4, value | 0)
+}
+
+/** The upper 32 bits of an int64, signed. */
+export function highHalfOf(value: number): number {
+  return (value | 0) === value ? value >> 31 : Math.floor(value / 0x1_0000_0000)
 }

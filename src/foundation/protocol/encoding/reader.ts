@@ -1,6 +1,5 @@
-import { keepHiddenClass, type Uuid, uuidFromBytes, zeroUuid } from '../../base/index.ts'
+import { keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
 import { MalformedRequestError } from '../faults.ts'
-import { int16At, int32At, int64At } from './int64.ts'
 import { textAt } from './recent-texts.ts'
 
 /** Strings are at most this many bytes on the wire, in either encoding. */
@@ -27,6 +26,8 @@ export const maxElements = 250_000
  * `bytes` come out as slices of the buffer: they live as long as it does, and pin it.
  */
 export class Reader {
+  /** The whole buffer, for the positions that `take` returns. */
+  readonly view: DataView
   readonly #buffer: Buffer
   readonly #end: number
   #position: number
@@ -41,6 +42,7 @@ export class Reader {
 
   /** Reads `buffer` from `position` up to `end`, exclusive. */
   constructor(buffer: Buffer, position = 0, end = buffer.length) {
+    this.view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length)
     this.#buffer = buffer
     this.#position = position
     this.#end = end
@@ -62,61 +64,37 @@ export class Reader {
   }
 
   int8(): number {
-    const position = this.#take(1)
-    return (this.#buffer[position]! << 24) >> 24
+    return this.view.getInt8(this.take(1))
   }
 
   int16(): number {
-    return int16At(this.#buffer, this.#take(2))
-  }
-
-  uint16(): number {
-    return int16At(this.#buffer, this.#take(2)) & 0xffff
+    return this.view.getInt16(this.take(2))
   }
 
   int32(): number {
-    return int32At(this.#buffer, this.#take(4))
-  }
-
-  /** Exact within 2^53; `tooHighInt64` or `tooLowInt64` beyond. */
-  int64(): number {
-    return int64At(this.#buffer, this.#take(8))
-  }
-
-  /** Reads the full 64-bit range exactly. */
-  int64Wide(): bigint {
-    return this.#buffer.readBigInt64BE(this.#take(8))
-  }
-
-  float64(): number {
-    return this.#buffer.readDoubleBE(this.#take(8))
-  }
-
-  /** Any byte but zero is true, as in Kafka. */
-  boolean(): boolean {
-    return this.#buffer[this.#take(1)] !== 0
+    return this.view.getInt32(this.take(4))
   }
 
   uuid(): Uuid {
-    const position = this.#take(16)
-    const buffer = this.#buffer
-    if (int32At(buffer, position) === 0 && int32At(buffer, position + 4) === 0) {
-      if (int32At(buffer, position + 8) === 0 && int32At(buffer, position + 12) === 0) return zeroUuid
+    const position = this.take(16)
+    const { view } = this
+    if (view.getInt32(position) === 0 && view.getInt32(position + 4) === 0) {
+      if (view.getInt32(position + 8) === 0 && view.getInt32(position + 12) === 0) return zeroUuid
     }
-    return uuidFromBytes(buffer.subarray(position, position + 16))
+    return this.#buffer.toString('base64url', position, position + 16) as Uuid
   }
 
   /** A varint without sign, 0 to 2^32 - 1. */
   uvarint(): number {
-    const first = this.#buffer[this.#take(1)]!
+    const first = this.#buffer[this.take(1)]!
     if (first < 0x80) return first
     let value = first & 0x7f
     for (let shift = 7; shift < 28; shift += 7) {
-      const byte = this.#buffer[this.#take(1)]!
+      const byte = this.#buffer[this.take(1)]!
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return value
     }
-    const last = this.#buffer[this.#take(1)]!
+    const last = this.#buffer[this.take(1)]!
     if (last > 0x0f) throw new MalformedRequestError('Varint has more than 32 bits')
     return (value | (last << 28)) >>> 0
   }
@@ -178,7 +156,8 @@ export class Reader {
 
   /** Tagged fields that follow, each at least a tag and a size. */
   tagCount(): number {
-    return this.#count(this.uvarint(), 2)
+    const count = this.uvarint()
+    return count === 0 ? 0 : this.#count(count, 2)
   }
 
   /** Size of one tagged field's value, checked to be there. */
@@ -191,15 +170,11 @@ export class Reader {
     if (this.#position !== position) throw new MalformedRequestError('Tagged field is not as long as it claims')
   }
 
-  skip(bytes: number): void {
-    this.#take(bytes)
-  }
-
   /** Passes over tagged fields of which none is known. */
   skipTags(): void {
     for (let count = this.tagCount(); count > 0; count--) {
       this.uvarint()
-      this.skip(this.tagSize())
+      this.take(this.tagSize())
     }
   }
 
@@ -207,7 +182,17 @@ export class Reader {
     return this.#unexpectedNull('array')
   }
 
-  #take(bytes: number): number {
+  /** `take` for fields in a row, whose `sizes` add up to `bytes`. */
+  takeRun(bytes: number, sizes: readonly number[]): number {
+    const position = this.#position
+    // The error names the field that is cut off.
+    if (bytes > this.#end - position) for (const size of sizes) this.take(size)
+    this.#position = position + bytes
+    return position
+  }
+
+  /** Passes over `bytes`, and returns the position of the first. */
+  take(bytes: number): number {
     const position = this.#position
     if (bytes > this.#end - position) {
       throw new MalformedRequestError(`Message ends ${this.remaining} bytes into a value of ${bytes} bytes`)
@@ -220,7 +205,7 @@ export class Reader {
     if (length < 0) return length === -1 ? null : this.#badLength('String', length)
     if (length === 0) return ''
     if (length > maxStringBytes) this.#badLength('String', length)
-    const position = this.#take(length)
+    const position = this.take(length)
     const text = textAt(this.#buffer, position, length)
     // A byte that is not UTF-8 becomes one U+FFFD.
     const isAscii = text.length === length && !text.includes('\ufffd')
@@ -235,13 +220,13 @@ export class Reader {
 
   #slice(length: number): Buffer | null {
     if (length < 0) return length === -1 ? null : this.#badLength('Byte string', length)
-    const position = this.#take(length)
+    const position = this.take(length)
     return this.#buffer.subarray(position, position + length)
   }
 
   #elements(count: number, minElementBytes: number): number {
-    this.#count(count, minElementBytes)
-    this.#elementCount += Math.max(count, 0)
+    if (count === 0 || count === -1) return count
+    this.#elementCount += this.#count(count, minElementBytes)
     if (this.#elementCount <= this.maxElements) return count
     throw new MalformedRequestError(`Message holds more than ${this.maxElements} elements`)
   }

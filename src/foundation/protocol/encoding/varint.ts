@@ -59,7 +59,7 @@ export class VarintReader {
       } else high |= bits << (shift - 32)
       if (byte < 0x80) {
         const sign = -(low & 1)
-        return joinInt64((high >>> 1) ^ sign, (((low >>> 1) | (high << 31)) ^ sign) >>> 0)
+        return joinInt64((high >>> 1) ^ sign, ((low >>> 1) | (high << 31)) ^ sign)
       }
     }
     throw new CorruptBatchError('Varint has more than 64 bits')

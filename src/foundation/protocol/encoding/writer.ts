@@ -1,6 +1,6 @@
-import { AssertionError, asBuffer, assert, isUuid, keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
+import { asBuffer, assert, byteLengthOf, isUuid, keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
 import { MessageTooLargeError } from '../faults.ts'
-import { setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
+import { outOfRange } from './fixed-fields.ts'
 import { bytesOfOvergrown } from './long-strings.ts'
 import { maxFrameBytes, maxStringBytes } from './reader.ts'
 import type { EncodedArray } from './schema.ts'
@@ -12,107 +12,122 @@ const maxCopiedBytes = 512
 /** An offset commit writes one topic id for each partition, and decoding its text costs more than the rest of a record. */
 const lastUuid = { text: zeroUuid, bytes: Buffer.alloc(16) }
 
+/** Memory that messages are written into, one behind the other. */
+class Slab {
+  readonly bytes: Buffer<ArrayBuffer>
+  readonly view: DataView
+  usedBytes = 0
+
+  constructor(sizeBytes: number) {
+    this.bytes = Buffer.allocUnsafeSlow(sizeBytes)
+    this.view = new DataView(this.bytes.buffer)
+  }
+}
+
+/**
+ * The slab of the last writer that has finished. Node's own pool needs the size in advance, so a message would take a buffer
+ * for each guess and one more for the result. A slab has the size of that pool, so a kept message pins no more memory.
+ */
+let spareSlab: Slab | undefined
+
+function takeSlab(freeBytes: number): Slab {
+  const slab = spareSlab
+  if (slab === undefined || slab.bytes.length - slab.usedBytes < freeBytes) {
+    return new Slab(Math.max(freeBytes, Buffer.poolSize))
+  }
+  spareSlab = undefined
+  return slab
+}
+
 /**
  * Writes Kafka's primitive types. Small values go to one growing buffer; larger record data is put between them as the
  * slices it came in, so the result is a list of chunks. A number out of its type's range is a bug and throws.
  */
 export class Writer {
-  #buffer: Buffer
-  #position = 0
-  /** Record data to splice in. Chunk i goes before position `#insertAt[i]` of `#buffer`. */
-  readonly #inserted: Buffer[] = []
-  readonly #insertAt: number[] = []
+  #slab: Slab
+  /** The message lies in the slab from `#start` to `#position`, and may grow to `#end` there, which is -1 after `finish`. */
+  #start: number
+  #position: number
+  #end: number
+  /** Record data to splice in, each behind so many of the message's other bytes. */
+  #inserted: { readonly chunk: Buffer; readonly at: number }[] | undefined
   #insertedBytes = 0
 
   readonly #maxBytes: number
 
   /** Both count the bytes without record data. A write beyond `maxBytes` throws `MessageTooLargeError`. */
   constructor(sizeHint = 256, maxBytes = maxFrameBytes) {
+    const slab = takeSlab(sizeHint)
     this.#maxBytes = maxBytes
-    this.#buffer = Buffer.allocUnsafe(sizeHint)
+    this.#slab = slab
+    this.#start = this.#position = slab.usedBytes
+    this.#end = Math.min(slab.bytes.length, slab.usedBytes + maxBytes)
   }
 
   /** Bytes written so far, record data included. */
   get size(): number {
-    return this.#position + this.#insertedBytes
+    return this.#position - this.#start + this.#insertedBytes
   }
 
   /** Returns the written chunks, in order. The writer must not be used afterwards: the chunks are its memory. */
   finish(): Buffer[] {
+    const slab = this.#slab
+    const end = this.#position
+    let from = this.#start
+    assert(this.#end >= 0, 'a writer finishes once, because the next one takes over its slab')
+    this.#end = -1
+    slab.usedBytes = end
+    if (slab.bytes.length <= Buffer.poolSize) spareSlab = slab
+    if (this.#inserted === undefined) return end > from ? [slab.bytes.subarray(from, end)] : []
     const chunks: Buffer[] = []
-    let from = 0
-    for (let i = 0; i < this.#inserted.length; i++) {
-      const to = this.#insertAt[i]!
-      if (to > from) chunks.push(this.#buffer.subarray(from, to))
-      chunks.push(this.#inserted[i]!)
+    for (const { chunk, at } of this.#inserted) {
+      const to = this.#start + at
+      if (to > from) chunks.push(slab.bytes.subarray(from, to))
+      chunks.push(chunk)
       from = to
     }
-    if (this.#position > from) chunks.push(this.#buffer.subarray(from, this.#position))
+    if (end > from) chunks.push(slab.bytes.subarray(from, end))
     return chunks
   }
 
   /** Leaves room for the frame's length. First call on a writer, when `finishFrame` will be the last. */
   startFrame(): void {
     assert(this.size === 0, 'a frame begins with its length')
-    this.int32(0)
+    this.room(4)
   }
 
   /** `finish`, with the length of all that follows in the first four bytes. */
   finishFrame(): Buffer[] {
-    setInt32(this.#buffer, 0, this.size - 4)
+    this.#slab.view.setInt32(this.#start, this.size - 4)
     return this.finish()
   }
 
-  int8(value: number): void {
-    if ((value << 24) >> 24 !== value) this.#outOfRange('int8', value)
-    const position = this.#room(1)
-    this.#buffer[position] = value
+  /** The memory for the position that `room` has returned last. */
+  get view(): DataView {
+    return this.#slab.view
+  }
+
+  byte(value: number): void {
+    const position = this.room(1)
+    this.#slab.bytes[position] = value
   }
 
   int16(value: number): void {
-    if ((value << 16) >> 16 !== value) this.#outOfRange('int16', value)
-    const position = this.#room(2)
-    setInt16(this.#buffer, position, value)
-  }
-
-  uint16(value: number): void {
-    if ((value & 0xffff) !== value) this.#outOfRange('uint16', value)
-    const position = this.#room(2)
-    setInt16(this.#buffer, position, value)
+    if ((value << 16) >> 16 !== value) outOfRange('int16', value)
+    const position = this.room(2)
+    this.#slab.view.setInt16(position, value)
   }
 
   int32(value: number): void {
-    if ((value | 0) !== value) this.#outOfRange('int32', value)
-    const position = this.#room(4)
-    setInt32(this.#buffer, position, value)
-  }
-
-  /** `value`: from `tooLowInt64` to `tooHighInt64`. */
-  int64(value: number): void {
-    if (!Number.isInteger(value) || value > tooHighInt64 || value < tooLowInt64) this.#outOfRange('int64', value)
-    const position = this.#room(8)
-    setInt64(this.#buffer, position, value)
-  }
-
-  int64Wide(value: bigint): void {
-    const position = this.#room(8)
-    this.#buffer.writeBigInt64BE(value, position)
-  }
-
-  float64(value: number): void {
-    const position = this.#room(8)
-    this.#buffer.writeDoubleBE(value, position)
-  }
-
-  boolean(value: boolean): void {
-    const position = this.#room(1)
-    this.#buffer[position] = value ? 1 : 0
+    if ((value | 0) !== value) outOfRange('int32', value)
+    const position = this.room(4)
+    this.#slab.view.setInt32(position, value)
   }
 
   uuid(value: Uuid): void {
-    const position = this.#room(16)
+    const position = this.room(16)
     if (value === zeroUuid) {
-      this.#buffer.fill(0, position, position + 16)
+      this.#slab.bytes.fill(0, position, position + 16)
       return
     }
     if (value !== lastUuid.text) {
@@ -120,24 +135,19 @@ export class Writer {
       lastUuid.bytes.write(value, 'base64url')
       lastUuid.text = value
     }
-    this.#buffer.set(lastUuid.bytes, position)
+    this.#slab.bytes.set(lastUuid.bytes, position)
   }
 
   /** `value`: 0 to 2^32 - 1. */
   uvarint(value: number): void {
-    let position = this.#room(5)
-    while (value > 0x7f) {
-      this.#buffer[position++] = (value & 0x7f) | 0x80
-      value >>>= 7
-    }
-    this.#buffer[position++] = value
-    this.#position = position
+    for (; value > 0x7f; value >>>= 7) this.byte((value & 0x7f) | 0x80)
+    this.byte(value)
   }
 
   string(value: string): void {
-    const at = this.#room(2)
+    this.room(2)
     const bytes = this.#text(value)
-    setInt16(this.#buffer, at, bytes)
+    this.#slab.view.setInt16(this.#position - bytes - 2, bytes)
   }
 
   nullableString(value: string | null): void {
@@ -148,9 +158,9 @@ export class Writer {
   compactString(value: string): void {
     // Nearly every string is below 127 bytes: its length takes one byte, which is put in afterwards.
     if (value.length <= shortString / 3) {
-      const at = this.#room(1)
+      this.room(1)
       const bytes = this.#text(value)
-      this.#buffer[at] = bytes + 1
+      this.#slab.bytes[this.#position - bytes - 1] = bytes + 1
       return
     }
     const bytes = Buffer.byteLength(value)
@@ -165,8 +175,8 @@ export class Writer {
 
   /** Copies `value` without a length. */
   raw(value: Uint8Array): void {
-    const position = this.#room(value.length)
-    this.#buffer.set(value, position)
+    const position = this.room(value.length)
+    this.#slab.bytes.set(value, position)
   }
 
   /** Copied. */
@@ -218,51 +228,60 @@ export class Writer {
   /** Begins a tagged field; the result goes to `endTag`. Record data has no place inside. */
   beginTag(tag: number): number {
     this.uvarint(tag)
-    return this.#room(1)
+    return this.room(1) - this.#start
   }
 
   /** Ends a tagged field by writing its size in front of its value. */
   endTag(sizeAt: number): void {
-    const bytes = this.#position - sizeAt - 1
+    const bytes = this.#position - this.#start - sizeAt - 1
     if (bytes <= 0x7f) {
-      this.#buffer[sizeAt] = bytes
+      this.#slab.bytes[this.#start + sizeAt] = bytes
       return
     }
     const sizeBytes = bytes < 0x4000 ? 2 : bytes < 0x20_0000 ? 3 : bytes < 0x1000_0000 ? 4 : 5
-    this.#room(sizeBytes - 1)
-    this.#buffer.copyWithin(sizeAt + sizeBytes, sizeAt + 1, sizeAt + 1 + bytes)
-    this.#position = sizeAt
+    this.room(sizeBytes - 1)
+    const at = this.#start + sizeAt
+    this.#slab.bytes.copyWithin(at + sizeBytes, at + 1, at + 1 + bytes)
+    this.#position = at
     this.uvarint(bytes)
-    this.#position = sizeAt + sizeBytes + bytes
+    this.#position += bytes
   }
 
   /**
-   * Position of `bytes` free bytes, which count as written from here on. May replace `#buffer`, so it is called in a
-   * statement of its own: in `this.#buffer[this.#room(1)] = x` the old buffer would be written to.
+   * Position of `bytes` free bytes, which count as written from here on. It may move the message to another slab, so earlier
+   * positions are void, and it is called in a statement of its own: `this.#slab.bytes[this.room(1)] = x` writes to the old slab.
    */
-  #room(bytes: number): number {
-    const position = this.#position
-    if (position + bytes > this.#buffer.length) {
-      if (position + bytes > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
-      const larger = Buffer.allocUnsafe(Math.min(this.#maxBytes, Math.max(position + bytes, this.#buffer.length * 2)))
-      larger.set(this.#buffer.subarray(0, position))
-      this.#buffer = larger
-    }
+  room(bytes: number): number {
+    let position = this.#position
+    if (position + bytes > this.#end) position = this.#move(bytes)
     this.#position = position + bytes
     return position
+  }
+
+  /** Copies the message to a new slab with room for `moreBytes`, and returns the position behind it. */
+  #move(moreBytes: number): number {
+    const sizeBytes = this.#position - this.#start
+    if (sizeBytes + moreBytes > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
+    const wantedBytes = Math.min(this.#maxBytes, Math.max(sizeBytes + moreBytes, 2 * sizeBytes))
+    const larger = new Slab(Math.max(wantedBytes, Buffer.poolSize))
+    this.#slab.bytes.copy(larger.bytes, 0, this.#start, this.#position)
+    this.#slab = larger
+    this.#start = 0
+    this.#end = Math.min(larger.bytes.length, this.#maxBytes)
+    return sizeBytes
   }
 
   /** Appends `value` as UTF-8 and returns how many bytes that took. */
   #text(value: string): number {
     const length = value.length
-    const start = this.#position
     if (length <= shortString) {
-      this.#room(length)
+      const start = this.room(length)
+      const { bytes } = this.#slab
       let i = 0
       for (; i < length; i++) {
         const unit = value.charCodeAt(i)
         if (unit > 0x7f) break
-        this.#buffer[start + i] = unit
+        bytes[start + i] = unit
       }
       if (i === length) return length
       this.#position = start
@@ -273,14 +292,14 @@ export class Writer {
       this.raw(shrunk)
       return shrunk.length
     }
-    const position = this.#room(bytes)
-    this.#buffer.write(value, position, 'utf8')
+    const position = this.room(bytes)
+    this.#slab.bytes.write(value, position, 'utf8')
     return bytes
   }
 
   #insert(value: Buffer | readonly Buffer[]): void {
     if (Buffer.isBuffer(value)) this.#insertChunk(value)
-    else for (const chunk of value) this.#insertChunk(chunk)
+    else for (let i = 0; i < value.length; i++) this.#insertChunk(value[i]!)
   }
 
   #insertChunk(chunk: Buffer): void {
@@ -288,21 +307,14 @@ export class Writer {
       this.raw(chunk)
       return
     }
-    this.#inserted.push(chunk)
-    this.#insertAt.push(this.#position)
+    this.#inserted ??= []
+    this.#inserted.push({ chunk, at: this.#position - this.#start })
     this.#insertedBytes += chunk.length
-  }
-
-  #outOfRange(type: string, value: number): never {
-    throw new AssertionError(`${value} is not a valid ${type}`)
   }
 }
 
 function sizeOf(value: Buffer | readonly Buffer[]): number {
-  if (Buffer.isBuffer(value)) return value.length
-  let bytes = 0
-  for (const chunk of value) bytes += chunk.length
-  return bytes
+  return Buffer.isBuffer(value) ? value.length : byteLengthOf(value)
 }
 
 keepHiddenClass(new Writer(0))

@@ -261,3 +261,34 @@ describe('golden bytes', () => {
     )
   })
 })
+
+describe('writers that share memory', () => {
+  const Tagged = data({
+    name: 'Tagged',
+    versions: '0',
+    flexible: '0+',
+    fields: { number: int32(), name: string(), note: string({ default: '', tag: 0 }) },
+  })
+  const fieldsOf = (number: number) => ({ number, name: 'ü'.repeat(number % 15), note: 'x'.repeat(number % 900) })
+
+  test('keep their bytes when a message outgrows that memory, or another writer begins meanwhile', () => {
+    const written = Array.from({ length: 2000 }, (_, number) => {
+      const outer = new Writer(0)
+      outer.string('a'.repeat(number % 40))
+      if (number % 500 === 0) encode(Tagged, 0, fieldsOf(number + 1))
+      encodeMessage(Tagged, 0, fieldsOf(number), outer)
+      return outer.finish()[0]!
+    })
+    for (const [number, bytes] of written.entries()) {
+      const reader = new Reader(bytes)
+      deepStrictEqual(reader.string(), 'a'.repeat(number % 40))
+      deepStrictEqual(decodeMessage(Tagged, 0, reader), fieldsOf(number))
+    }
+  })
+
+  test('finish only once', () => {
+    const writer = new Writer()
+    writer.finish()
+    expect(() => writer.finish()).toThrow(AssertionError)
+  })
+})
