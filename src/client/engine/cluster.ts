@@ -1,6 +1,13 @@
 import { addressText, nearestOf, type TopicPartition, UsageError, unlessAborted } from '../../foundation/base/index.ts'
 import { type ClientSecurity, FrameError, KafkaClientError } from '../../foundation/network/index.ts'
-import { type ClientPlatform, NetworkError, pause, type Time, within } from '../../foundation/platform/index.ts'
+import {
+  type ClientPlatform,
+  NetworkError,
+  pause,
+  type Time,
+  type Timer,
+  within,
+} from '../../foundation/platform/index.ts'
 import { ErrorCode, type MetadataResponse } from '../../foundation/protocol/index.ts'
 import { AwakeTime } from './awake-time.ts'
 import { connectToBootstrap } from './bootstrap.ts'
@@ -352,30 +359,43 @@ export class Cluster {
    * with a `KafkaClientError` and closes the shared connections to it. The caller abandons one from `connectAlone`.
    */
   unlessReplaced<T>(nodeId: number, role: Role, pending: Promise<T>, expectedMs = 0): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const watch = this.whenReplaced(nodeId, role, expectedMs, reject)
+      pending.then(
+        (value) => {
+          watch.cancel()
+          resolve(value)
+        },
+        (error: unknown) => {
+          watch.cancel()
+          reject(error)
+        },
+      )
+    })
+  }
+
+  /** `unlessReplaced` with a callback in place of the rejection. The caller cancels it when the broker has answered. */
+  whenReplaced(nodeId: number, role: Role, expectedMs: number, onReplaced: (error: KafkaClientError) => void): Timer {
     const { clock, timers } = this.platform
     const address = this.#view.brokers.get(nodeId)
     const startMs = clock.monotonic()
-    return new Promise((resolve, reject) => {
-      let isSettled = false
-      const probe = () => {
-        // The next probe does not wait for this one, because the broker that is asked may be silent too.
-        const pauseMs = (clock.monotonic() - startMs - expectedMs) / 20
-        timer = timers.set(Math.min(maxProbePauseMs, Math.max(minProbePauseMs, pauseMs)), probe)
-        void this.#view.findLostRole(nodeId, role).then((lost) => {
-          if (lost === undefined || isSettled) return
-          settle()
-          reject(new KafkaClientError(`Broker ${nodeId} has not answered, and no longer ${lost}`))
-          if (address !== undefined) this.#dropLinks(address)
-        })
-      }
-      let timer = timers.set(expectedMs + askAnotherAfterMs, probe)
-      const settle = () => {
-        isSettled = true
-        timer.cancel()
-      }
-      pending.then(settle, settle)
-      pending.then(resolve, reject)
-    })
+    const probe = () => {
+      // The next probe does not wait for this one, because the broker that is asked may be silent too.
+      const pauseMs = (clock.monotonic() - startMs - expectedMs) / 20
+      timer = timers.set(Math.min(maxProbePauseMs, Math.max(minProbePauseMs, pauseMs)), probe)
+      void this.#view.findLostRole(nodeId, role).then((lost) => {
+        if (lost === undefined || timer === undefined) return
+        cancel()
+        onReplaced(new KafkaClientError(`Broker ${nodeId} has not answered, and no longer ${lost}`))
+        if (address !== undefined) this.#dropLinks(address)
+      })
+    }
+    const cancel = () => {
+      timer?.cancel()
+      timer = undefined
+    }
+    let timer: Timer | undefined = timers.set(expectedMs + askAnotherAfterMs, probe)
+    return { cancel }
   }
 
   /** Retries `attempt` after transient failures. Throws the last failure at the timeout. */

@@ -1,6 +1,7 @@
 /** One Fetch request, whose batches stay as they are. */
 import { partitionName, type Uuid, zeroUuid } from '../../foundation/base/index.ts'
 import { apis, type FetchResponse } from '../../foundation/protocol/index.ts'
+import { groupByTopic } from './by-topic.ts'
 import type { BrokerConnection } from './connection.ts'
 import type { FetchSession, RawPosition } from './fetch-session.ts'
 import { refusalOfRead } from './passing-refusal.ts'
@@ -25,7 +26,7 @@ export async function fetchRaw(
   options: RawLimits,
   givenSession?: FetchSession,
 ): Promise<ReadonlyMap<string, RawPartition>> {
-  const { partitionMaxBytes, ...limits } = options
+  const { maxWaitMs, maxBytes, partitionMaxBytes, isolationLevel = 0, rackId = '' } = options
   const newest = connection.served.get(apis.Fetch.key)?.max ?? 0
   const byId = newest >= versions.topicIds && positions.every(({ topicId = zeroUuid }) => topicId !== zeroUuid)
   const session = newest >= versions.sessions ? givenSession : undefined
@@ -40,16 +41,24 @@ export async function fetchRaw(
       partitionMaxBytes,
     }),
   )
-  const forgottenTopicsData = byTopic(step?.forgotten ?? [], ({ partition }) => partition)
-  const { sessionId = 0, sessionEpoch = -1 } = step ?? {}
-  const request = { ...limits, minBytes: 1, sessionId, sessionEpoch, topics, forgottenTopicsData }
+  const request = {
+    maxWaitMs,
+    minBytes: 1,
+    maxBytes,
+    isolationLevel,
+    sessionId: step?.sessionId ?? 0,
+    sessionEpoch: step?.sessionEpoch ?? -1,
+    topics,
+    forgottenTopicsData: byTopic(step?.forgotten ?? [], ({ partition }) => partition),
+    rackId,
+  }
   const response = await (byId
     ? connection.callVersion(apis.Fetch, versions.topicIds, request)
     : connection.call(apis.Fetch, request))
   if (session?.onResponse(step!, response) === false) return await fetchRaw(connection, positions, options, session)
   if (response.errorCode !== 0) throw refusalOfRead('Fetch', response.errorCode)
   const namesById = new Map<Uuid | undefined, string>()
-  for (const { topic, topicId } of positions) namesById.set(topicId, topic)
+  positions.forEach(({ topic, topicId }) => void namesById.set(topicId, topic))
   const fetched = new Map<string, RawPartition>()
   for (const { topic: name, topicId, partitions } of response.responses) {
     const topic = byId ? namesById.get(topicId) : name
@@ -63,8 +72,8 @@ export async function fetchRaw(
 }
 
 function byTopic<Partition>(positions: readonly RawPosition[], partitionOf: (position: RawPosition) => Partition) {
-  return [...Map.groupBy(positions, ({ topic }) => topic)].map(([topic, own]) => ({
-    topic,
+  return groupByTopic(positions).map((own) => ({
+    topic: own[0]!.topic,
     topicId: own[0]!.topicId ?? zeroUuid,
     partitions: own.map(partitionOf),
   }))

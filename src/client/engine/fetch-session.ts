@@ -3,6 +3,8 @@ import { type Offset, partitionName, type TopicPartition, type Uuid } from '../.
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 
 export interface RawPosition extends TopicPartition {
+  /** Its `partitionName`, from a caller that keeps it. */
+  readonly name?: string
   /** With an id, a topic that was recreated under its name is unknown. */
   readonly topicId?: Uuid | undefined
   readonly fetchOffset: Offset
@@ -34,31 +36,37 @@ export class FetchSession {
   #id = 0
   #epoch = 0
   /** The broker's copy, by `partitionName`. */
-  #known: ReadonlyMap<string, RawPosition> = new Map()
+  readonly #known = new Map<string, RawPosition>()
   #knownShape = ''
   /** Partitions whose last answer was an error. They are named again, so that the broker answers for them. */
   readonly #failed = new Set<string>()
 
-  /** `shape` stands for what holds for all partitions: the request's version, and their size limit. */
+  /** `positions` names each partition once. `shape` stands for what holds for all partitions: the request's version, and their size limit. */
   next(positions: readonly RawPosition[], shape: string): SessionStep {
-    const before = this.#known
-    const now = new Map<string, RawPosition>()
-    const changed: RawPosition[] = []
+    const known = this.#known
     let isFull = this.#epoch === 0 || shape !== this.#knownShape
-    for (const position of positions) {
-      const name = partitionName(position)
-      const known = before.get(name)
-      now.set(name, position)
-      if (known !== undefined && known.topicId !== position.topicId) isFull = true
-      if (known === undefined || !isSame(known, position) || this.#failed.has(name)) changed.push(position)
-    }
-    const step = { sessionId: this.#id, sessionEpoch: isFull ? 0 : this.#epoch }
-    this.#known = now
+    const changed = positions.filter((position) => {
+      const name = nameOf(position)
+      const before = known.get(name)
+      if (before !== undefined && before.topicId !== position.topicId) isFull = true
+      else if (before !== undefined && isSame(before, position) && !this.#failed.has(name)) return false
+      known.set(name, position)
+      return true
+    })
+    const forgotten = known.size > positions.length ? this.#forgetAllBut(positions) : []
+    const sessionEpoch = isFull ? 0 : this.#epoch
     this.#knownShape = shape
-    this.#failed.clear()
+    if (this.#failed.size > 0) this.#failed.clear()
     this.#epoch = 0
-    if (isFull) return { ...step, changed: positions, forgotten: [] }
-    return { ...step, changed, forgotten: [...before].flatMap(([name, each]) => (now.has(name) ? [] : each)) }
+    if (isFull) return { sessionId: this.#id, sessionEpoch, changed: positions, forgotten: [] }
+    return { sessionId: this.#id, sessionEpoch, changed, forgotten }
+  }
+
+  #forgetAllBut(positions: readonly RawPosition[]): RawPosition[] {
+    const kept = new Set(positions.map(nameOf))
+    const forgotten = [...this.#known.values()].filter((each) => !kept.has(nameOf(each)))
+    for (const each of forgotten) this.#known.delete(nameOf(each))
+    return forgotten
   }
 
   /** Returns false if the session is lost, so that the request should be repeated. A broker may also grant none. */
@@ -75,6 +83,10 @@ export class FetchSession {
   onPartitionError(name: string): void {
     this.#failed.add(name)
   }
+}
+
+function nameOf(position: RawPosition): string {
+  return position.name ?? partitionName(position)
 }
 
 function isSame(left: RawPosition, right: RawPosition): boolean {

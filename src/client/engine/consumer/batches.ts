@@ -88,9 +88,7 @@ export function* batchesOf(
   topicPartition: TopicPartition,
   aborted: AbortedTransactions,
 ): Generator<FetchedBatch> {
-  const ahead = (aborted ?? []).toSorted((left, right) => right.firstOffset - left.firstOffset)
-  // Producers between the first offset of an aborted transaction and its marker.
-  const aborting = new Set<number>()
+  const isAborted = aborted === null || aborted.length === 0 ? undefined : abortFinder(aborted)
   const checkAt = batchChecker(bytes)
   let position = 0
   while (bytes.length - position >= batchPrefixBytes) {
@@ -98,9 +96,19 @@ export function* batchesOf(
     if (check === 'truncated') break
     if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(topicPartition)} is damaged (${check})`)
     const batch = new BatchView(bytes, position)
+    yield { batch, isVisible: isAborted?.(batch) !== true && !batch.isControl }
+    position += batch.sizeBytes
+  }
+}
+
+/** Tells whether a batch belongs to an aborted transaction. It must see every batch in order, the markers too. */
+function abortFinder(aborted: NonNullable<AbortedTransactions>): (batch: BatchView) => boolean {
+  const ahead = aborted.toSorted((left, right) => right.firstOffset - left.firstOffset)
+  // Producers between the first offset of an aborted transaction and its marker.
+  const aborting = new Set<number>()
+  return (batch) => {
     while (ahead.length > 0 && ahead.at(-1)!.firstOffset <= batch.lastOffset) aborting.add(ahead.pop()!.producerId)
     if (batch.isControl) aborting.delete(batch.producerId)
-    yield { batch, isVisible: !batch.isControl && !(batch.isTransactional && aborting.has(batch.producerId)) }
-    position += batch.sizeBytes
+    return batch.isTransactional && aborting.has(batch.producerId)
   }
 }

@@ -1,5 +1,6 @@
 import { Deque, partitionName, RookeryError, type TopicPartition, type Uuid } from '../../../foundation/base/index.ts'
 import {
+  type BatchView,
   CorruptBatchError,
   maxConsumedBatchBytes,
   openRecordBytes,
@@ -52,6 +53,8 @@ export class LostPositionError extends RookeryError {
 export class Feed implements TopicPartition {
   readonly topic: string
   readonly partition: number
+  /** Its `partitionName`. */
+  readonly name: string
   /** Exclusive. Infinity reads without end. */
   readonly endOffset: number
   /** Learned from the first metadata. */
@@ -93,6 +96,7 @@ export class Feed implements TopicPartition {
   constructor({ topic, partition }: TopicPartition, start: Start, endOffset = Number.POSITIVE_INFINITY) {
     this.topic = topic
     this.partition = partition
+    this.name = partitionName(topic, partition)
     this.endOffset = endOffset
     this.fetchFrom = start
     if (typeof start !== 'bigint') this.startAt(start)
@@ -131,15 +135,17 @@ export class Feed implements TopicPartition {
   append(bytes: Buffer, aborted: AbortedTransactions, currentLeaderEpoch = -1): boolean {
     // A slice keeps its whole response alive, which would defeat the bound on the buffer.
     const own = bytes.length * 2 < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes
-    let last: FetchedBatch | undefined
+    let last: BatchView | undefined
     try {
       for (const fetched of batchesOf(own, this, aborted)) {
-        if (fetched.batch.lastOffset < (this.fetchFrom as Position).offset) continue
-        if (currentLeaderEpoch >= 0 && fetched.batch.leaderEpoch > currentLeaderEpoch) this.#hasSoundEpochs = false
-        last = fetched
+        const { batch } = fetched
+        const { lastOffset } = batch
+        if (lastOffset < (this.fetchFrom as Position).offset) continue
+        if (currentLeaderEpoch >= 0 && batch.leaderEpoch > currentLeaderEpoch) this.#hasSoundEpochs = false
+        last = batch
         this.#batches.pushBack(fetched)
-        this.#bufferedBytes += fetched.batch.sizeBytes
-        if (fetched.batch.lastOffset + 1 >= this.endOffset) break
+        this.#bufferedBytes += batch.sizeBytes
+        if (lastOffset + 1 >= this.endOffset) break
       }
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
@@ -147,7 +153,7 @@ export class Feed implements TopicPartition {
     }
     // The header's last offset outlasts compaction, so this also passes records that were removed.
     if (last === undefined) return false
-    this.fetchFrom = { offset: last.batch.lastOffset + 1, leaderEpoch: this.#epochOf(last.batch) }
+    this.fetchFrom = { offset: last.lastOffset + 1, leaderEpoch: this.#epochOf(last) }
     this.isEpochForeign = false
     this.unverifiedEpoch = -1
     return true
@@ -185,7 +191,7 @@ export class Feed implements TopicPartition {
     return Array.from({ length: this.#batches.length }, () => this.#dropFirst())
   }
 
-  #epochOf({ leaderEpoch }: FetchedBatch['batch']): number {
+  #epochOf({ leaderEpoch }: BatchView): number {
     return this.#hasSoundEpochs ? leaderEpoch : -1
   }
 

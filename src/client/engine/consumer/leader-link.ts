@@ -1,6 +1,7 @@
 import { maxTimerMs, partitionName } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import { Alarm } from '../alarm.ts'
+import { groupByTopic } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { fetchRaw, type RawPartition } from '../fetch-request.ts'
@@ -67,43 +68,49 @@ export class LeaderLink {
   }
 
   async #run(): Promise<void> {
+    const { cluster, isFollowerOf } = this.#options
     while (!this.#isClosed) {
-      const open = [...this.feeds.keys()].filter(({ isComplete }) => !isComplete)
-      const unresolved = open.filter(({ fetchFrom }) => typeof fetchFrom === 'bigint')
-      const maxBytes = this.#options.partitionBytes()
-      const hungry = open.filter((feed) => feed.hasRoom(maxBytes, this.wake))
-      const waitMs = hungry.length < open.length ? this.#waitMs : maxWaitMs
-      this.#waitMs = Math.min(maxWaitMs, this.#waitMs * 2)
-      if (unresolved.length > 0) await this.#ask(unresolved, 0, (...args) => this.#resolveStarts(...args))
-      else if (hungry.length > 0) await this.#ask(hungry, waitMs, (...args) => this.#fetch(...args, waitMs))
-      else await this.#alarm.sleep(maxTimerMs)
+      const { feeds, waitMs } = this.#plan()
+      if (feeds.length === 0) {
+        await this.#alarm.sleep(maxTimerMs)
+        continue
+      }
+      const role = { partitions: feeds.filter((feed) => !isFollowerOf(feed)) }
+      try {
+        await cluster.unlessReplaced(this.#nodeId, role, this.#ask(feeds, waitMs), waitMs)
+      } catch (error) {
+        this.#onFailure(feeds, error)
+      }
     }
   }
 
-  async #ask(
-    feeds: readonly Feed[],
-    waitMs: number,
-    request: (connection: BrokerConnection, feeds: readonly Feed[]) => Promise<void>,
-  ): Promise<void> {
-    const { cluster, sharesConnections, isFollowerOf, onFault } = this.#options
-    const exchange = async () => {
-      const connection = this.#connection?.isOpen === true ? this.#connection : await this.#connect()
+  /** The feeds of the next request, and its long poll. Feeds whose start is a time go first, in a request of their own. */
+  #plan(): { readonly feeds: readonly Feed[]; readonly waitMs: number } {
+    const open = [...this.feeds.keys()].filter(({ isComplete }) => !isComplete)
+    const maxBytes = this.#options.partitionBytes()
+    const hungry = open.filter((feed) => feed.hasRoom(maxBytes, this.wake))
+    const waitMs = hungry.length < open.length ? this.#waitMs : maxWaitMs
+    this.#waitMs = Math.min(maxWaitMs, this.#waitMs * 2)
+    return open.some(isUnresolved) ? { feeds: open.filter(isUnresolved), waitMs: 0 } : { feeds: hungry, waitMs }
+  }
+
+  #ask(feeds: readonly Feed[], waitMs: number): Promise<void> {
+    const resolves = isUnresolved(feeds[0]!)
+    const request = (connection: BrokerConnection, own: readonly Feed[]) =>
+      resolves ? this.#resolveStarts(connection, own) : this.#fetch(connection, own, waitMs)
+    if (this.#connection?.isOpen === true) return request(this.#connection, feeds)
+    return this.#connect().then(async (connection) => {
       const own = feeds.filter((feed) => this.feeds.has(feed))
       if (own.length > 0) await request(connection, own)
-    }
-    try {
-      await cluster.unlessReplaced(
-        this.#nodeId,
-        { partitions: feeds.filter((feed) => !isFollowerOf(feed)) },
-        exchange(),
-        waitMs,
-      )
-    } catch (error) {
-      if (!sharesConnections) this.#connection?.abandon('A fetch has failed')
-      // A request that was given up may still be answered.
-      this.#session = new FetchSession()
-      for (const feed of feeds) if (this.feeds.has(feed)) onFault(feed, error)
-    }
+    })
+  }
+
+  #onFailure(feeds: readonly Feed[], error: unknown): void {
+    const { sharesConnections, onFault } = this.#options
+    if (!sharesConnections) this.#connection?.abandon('A fetch has failed')
+    // A request that was given up may still be answered.
+    this.#session = new FetchSession()
+    for (const feed of feeds) if (this.feeds.has(feed)) onFault(feed, error)
   }
 
   async #connect(): Promise<BrokerConnection> {
@@ -118,8 +125,8 @@ export class LeaderLink {
 
   async #resolveStarts(connection: BrokerConnection, feeds: readonly Feed[]): Promise<void> {
     const { cluster, onAnswer, onFault } = this.#options
-    const topics = [...Map.groupBy(feeds, ({ topic }) => topic)].map(([name, own]) => ({
-      name,
+    const topics = groupByTopic(feeds).map((own) => ({
+      name: own[0]!.topic,
       partitions: own.map((feed) => ({
         partitionIndex: feed.partition,
         currentLeaderEpoch: this.feeds.get(feed)!,
@@ -128,7 +135,7 @@ export class LeaderLink {
     }))
     const { isolationLevel } = cluster
     const response = await connection.call(apis.ListOffsets, { replicaId: -1, isolationLevel, topics })
-    const byName = new Map(feeds.map((feed) => [partitionName(feed), feed]))
+    const byName = new Map(feeds.map((feed) => [feed.name, feed]))
     for (const { name: topic, partitions } of response.topics) {
       for (const { partitionIndex, errorCode, offset } of partitions) {
         const name = partitionName(topic, partitionIndex)
@@ -149,12 +156,12 @@ export class LeaderLink {
   async #fetch(connection: BrokerConnection, feeds: readonly Feed[], waitMs: number): Promise<void> {
     const { cluster, partitionBytes, rackId } = this.#options
     const positions = feeds.map((feed) => {
-      const { topic, partition, topicId } = feed
+      const { topic, partition, name, topicId } = feed
       const from = feed.fetchFrom as Position
       // A leader that is behind the position must refuse, or it would report a truncation that never happened.
       const currentLeaderEpoch = Math.max(this.feeds.get(feed)!, from.leaderEpoch)
       const { offset: fetchOffset, leaderEpoch: lastFetchedEpoch } = from
-      return { topic, partition, topicId, fetchOffset, lastFetchedEpoch, currentLeaderEpoch, feed, from }
+      return { topic, partition, name, topicId, fetchOffset, lastFetchedEpoch, currentLeaderEpoch, feed, from }
     })
     // A broker has room for few sessions, so a reader of one partition or of a fixed range takes none.
     const isLasting = this.feeds.size > 1 && feeds[0]!.endOffset === Number.POSITIVE_INFINITY
@@ -167,24 +174,20 @@ export class LeaderLink {
     }
     const answers = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
     const untilMs = cluster.platform.clock.monotonic() + maxSilenceMs
-    for (const feed of feeds) {
-      if (!this.feeds.has(feed)) continue
+    positions.forEach(({ feed, from, currentLeaderEpoch }) => {
+      if (!this.feeds.has(feed)) return
       if (!feed.hasJustFailed) feed.endKnownUntilMs = untilMs
       feed.hasJustFailed = false
-    }
-    if (answers.size === 0) return
-    for (const { feed, from, currentLeaderEpoch } of positions) {
-      const answer = answers.get(partitionName(feed))
-      if (answer !== undefined && this.feeds.has(feed) && feed.fetchFrom === from)
-        this.#take(feed, from, currentLeaderEpoch, answer)
-    }
+      const answer = answers.get(feed.name)
+      if (answer !== undefined && feed.fetchFrom === from) this.#take(feed, from, currentLeaderEpoch, answer)
+    })
   }
 
   #take(feed: Feed, from: Position, currentLeaderEpoch: number, answer: RawPartition): void {
     const { cluster, isFollowerOf, onAnswer, onFault, onRedirect } = this.#options
     const { errorCode, divergingEpoch, records, abortedTransactions, preferredReadReplica } = answer
     if (errorCode !== 0 || divergingEpoch.endOffset >= 0) {
-      const what = `Fetch of ${partitionName(feed)}`
+      const what = `Fetch of ${feed.name}`
       // Only a leader can tell that a position is lost.
       const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, answer)
       if (verdict instanceof LostPositionError) feed.fault = verdict
@@ -208,6 +211,10 @@ export class LeaderLink {
     if (preferredReadReplica >= 0 && preferredReadReplica !== this.#nodeId && this.feeds.has(feed))
       onRedirect(feed, preferredReadReplica)
   }
+}
+
+function isUnresolved({ fetchFrom }: Feed): boolean {
+  return typeof fetchFrom === 'bigint'
 }
 
 /** The end is asked for before a search by time. Asked for after it, it would skip the records that arrive in between. */

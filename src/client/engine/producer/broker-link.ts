@@ -14,18 +14,19 @@
  * response may hang on a failed follower which their own partitions do not have. A record on an idle link never waits, and a
  * distant broker gets up to eight requests at a time.
  */
-import { partitionName } from '../../../foundation/base/index.ts'
+import { partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import { apis, ErrorCode, type ProduceResponse } from '../../../foundation/protocol/index.ts'
+import { groupByTopic } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { RequestRefusedError } from '../errors.ts'
 import { LinkDelay } from './link-delay.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { PendingBatch } from './pending-batch.ts'
-import { watchCall } from './watched-call.ts'
+import { startWatch, watchCall } from './watched-call.ts'
 
-export interface TakenBatch {
+export interface TakenBatch extends TopicPartition {
   readonly queue: PartitionQueue
   readonly batch: PendingBatch
   readonly bytes: Buffer
@@ -46,6 +47,15 @@ export interface LinkHandlers {
   onChange(): void
 }
 
+/** A request that waits for its response. */
+interface SentRequest {
+  readonly connection: BrokerConnection
+  readonly taken: readonly TakenBatch[]
+  readonly timeoutMs: number
+}
+
+type PartitionAnswer = ProduceResponse['responses'][number]['partitionResponses'][number]
+
 const maxRequestsInFlight = 8
 /** Event Hubs closes the connection for a request above 1,046,528 bytes. Only a single record can exceed this limit. */
 const maxRequestBytes = 1_000_000
@@ -62,7 +72,10 @@ export class BrokerLink {
   readonly #handlers: LinkHandlers
   #connection: BrokerConnection | undefined
   #isConnecting = false
-  #inFlightCount = 0
+  /** Oldest first. */
+  #inFlight: readonly SentRequest[] = []
+  /** The watch of the oldest request. */
+  #watch: Timer | undefined
   #holdsUntilMs = 0
   #holdTimer: Timer | undefined
   #delay = new LinkDelay()
@@ -72,8 +85,6 @@ export class BrokerLink {
   #throttledUntilMs = 0
   #progressAtMs = Number.NEGATIVE_INFINITY
   #answeredBytes = 0
-  /** Resolves when the last request is no longer watched. */
-  #watching: Promise<void> = Promise.resolve()
 
   constructor(cluster: Cluster, nodeId: number, handlers: LinkHandlers) {
     this.#cluster = cluster
@@ -98,7 +109,7 @@ export class BrokerLink {
   }
 
   hasRoom(nowMs: number): boolean {
-    return this.isConnected && this.#inFlightCount < maxRequestsInFlight && nowMs >= this.#throttledUntilMs
+    return this.isConnected && this.#inFlight.length < maxRequestsInFlight && nowMs >= this.#throttledUntilMs
   }
 
   /**
@@ -106,16 +117,16 @@ export class BrokerLink {
    * replication, so a near broker is faster with few. A lone record and a request of `minRequestBytes` never wait.
    */
   holdsBack(queues: readonly PartitionQueue[], nowMs: number): boolean {
-    if (this.#inFlightCount === 0 || nowMs >= this.#holdsUntilMs) return false
+    if (this.#inFlight.length === 0 || nowMs >= this.#holdsUntilMs) return false
     // A probe needs an idle connection, which a busy link would never have.
     if (!this.#delay.isBrokerBound && !(this.#hasOverlapped && this.#delay.isProbeDue(nowMs))) return false
     const bytes = queues.reduce((sum, { unsentBytes }) => sum + unsentBytes, 0)
     if (bytes === 0 || bytes >= minRequestBytes) return false
-    this.#holdTimer ??= this.#cluster.platform.timers.set(Math.ceil(this.#holdsUntilMs - nowMs), () => this.#endHold())
+    this.#holdTimer ??= this.#cluster.platform.timers.set(Math.ceil(this.#holdsUntilMs - nowMs), this.#endHold)
     return true
   }
 
-  #endHold(): void {
+  readonly #endHold = (): void => {
     this.#holdTimer?.cancel()
     this.#holdTimer = undefined
     this.#handlers.onChange()
@@ -129,7 +140,7 @@ export class BrokerLink {
       const [cluster, nodeId, role] = [this.#cluster, this.#nodeId, { partitions: queues }]
       const connection = await cluster.unlessReplaced(nodeId, role, cluster.broker(nodeId, 'produce'))
       const checking = this.#handlers.check(connection)
-      void watchCall(cluster, checking, {
+      watchCall(cluster, checking, {
         connection,
         nodeId,
         role,
@@ -151,27 +162,26 @@ export class BrokerLink {
     const connection = this.#connection!
     const mayRetry = taken[0]!.batch.numbers !== undefined
     const attemptMs = mayRetry ? this.#cluster.attemptMs : this.#cluster.timeoutMs
-    const topicData = [...Map.groupBy(taken, ({ queue }) => queue.topic)].map(([name, own]) => ({
-      name,
-      partitionData: own.map(({ queue, bytes }) => ({ index: queue.partition, records: bytes })),
+    const topicData = groupByTopic(taken).map((own) => ({
+      name: own[0]!.topic,
+      partitionData: own.map(({ partition, bytes }) => ({ index: partition, records: bytes })),
     }))
     // The broker's wait ends first, so that a slow follower does not cost the connection.
     const request = { transactionalId, acks, timeoutMs: Math.ceil(attemptMs * 0.8), topicData }
     const start = { sentAtMs: this.#cluster.platform.clock.monotonic(), answeredBytes: this.#answeredBytes }
     const sizeBytes = taken.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    // A large record, or a batch that may be stored, cannot be divided to fit a slow link. It gets more time instead.
+    const timeoutMs = sizeBytes > this.requestBytes ? Math.min(2 * attemptMs, this.#cluster.timeoutMs) : attemptMs
+    const sent = { connection, taken, timeoutMs }
     let response: ProduceResponse | undefined
-    if (this.#inFlightCount > 0) this.#hasOverlapped = true
+    if (this.#inFlight.length > 0) this.#hasOverlapped = true
     else if (this.#hasOverlapped && this.#delay.isProbeDue(start.sentAtMs)) this.#probe(connection)
-    this.#inFlightCount++
     this.#holdsUntilMs = start.sentAtMs + maxHoldMs
     try {
       if (acks === 0) connection.send(apis.Produce, request)
       else {
-        const call = connection.call(apis.Produce, request, { newestVersion, timeoutMs: Number.POSITIVE_INFINITY })
-        // A large record, or a batch that may be stored, cannot be divided to fit a slow link. It gets more time instead.
-        const limitMs = sizeBytes > this.requestBytes ? Math.min(2 * attemptMs, this.#cluster.timeoutMs) : attemptMs
-        this.#watching = this.#watching.then(() => this.#watch(connection, call, taken, limitMs))
-        response = await call
+        this.#setInFlight(this.#inFlight.concat(sent))
+        response = await connection.call(apis.Produce, request, { newestVersion, timeoutMs: Number.POSITIVE_INFINITY })
       }
     } catch (error) {
       this.requestBytes = minRequestBytes // the link may have become slow
@@ -181,7 +191,7 @@ export class BrokerLink {
       }
       return
     } finally {
-      this.#inFlightCount--
+      this.#setInFlight(this.#inFlight.filter((each) => each !== sent))
       this.#endHold()
     }
     this.#resize(sizeBytes, start, attemptMs)
@@ -213,15 +223,19 @@ export class BrokerLink {
   }
 
   /** A broker answers in order. So only the oldest request is timed, and only for it are other brokers asked. */
-  #watch(
-    connection: BrokerConnection,
-    call: Promise<unknown>,
-    taken: readonly TakenBatch[],
-    timeoutMs: number,
-  ): Promise<void> {
+  #setInFlight(requests: readonly SentRequest[]): void {
+    const oldest = requests[0]
+    if (oldest !== this.#inFlight[0]) {
+      this.#watch?.cancel()
+      this.#watch = oldest && this.#startWatch(oldest)
+    }
+    this.#inFlight = requests
+  }
+
+  #startWatch({ connection, taken, timeoutMs }: SentRequest): Timer {
     const expectedMs = Math.max(0, this.#throttleEndMs - this.#cluster.platform.clock.monotonic())
-    const role = { partitions: taken.map(({ queue }) => queue) }
-    return watchCall(this.#cluster, call, {
+    const role = { partitions: taken }
+    return startWatch(this.#cluster, {
       connection,
       nodeId: this.#nodeId,
       role,
@@ -241,14 +255,9 @@ export class BrokerLink {
       timers.set(throttleTimeMs + 1, () => this.#handlers.onChange())
     }
     const nowMs = this.#cluster.awake.clock.monotonic()
-    const answers = new Map(
-      responses.map(({ name, partitionResponses }) => [
-        name,
-        new Map(partitionResponses.map((each) => [each.index, each])),
-      ]),
-    )
+    const answers = answersOf(responses)
     for (const { queue, batch } of taken) {
-      const answer = answers.get(queue.topic)?.get(queue.partition)
+      const answer = answers.get(queue.topic)?.[queue.partition]
       // As in Java's producer: an earlier attempt has stored the batch, at an offset that the broker no longer knows.
       if (answer?.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && batch.mayBeStored) {
         queue.onAcknowledged(batch, -1)
@@ -265,4 +274,15 @@ export class BrokerLink {
       if (queue.onRefused(batch, error, badIndexes)) this.#handlers.onRetry(queue, this.#nodeId, error)
     }
   }
+}
+
+/** By topic and partition. A broker may answer in any order. */
+function answersOf(responses: ProduceResponse['responses']): Map<string, (PartitionAnswer | undefined)[]> {
+  const answers = new Map<string, PartitionAnswer[]>()
+  for (const { name, partitionResponses } of responses) {
+    const byPartition: PartitionAnswer[] = []
+    for (const answer of partitionResponses) byPartition[answer.index] = answer
+    answers.set(name, byPartition)
+  }
+  return answers
 }

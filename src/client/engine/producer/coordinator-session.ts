@@ -234,7 +234,7 @@ export class CoordinatorSession implements ProducerTransaction {
         this.#coordinators.set(name, nodeId)
         const connection = await cluster.unlessReplaced(nodeId, role, cluster.broker(nodeId, 'transaction'))
         const asking = ask(connection)
-        void watchCall(cluster, asking, {
+        watchCall(cluster, asking, {
           connection,
           nodeId,
           role,

@@ -150,7 +150,7 @@ export class PartitionQueue implements TopicPartition {
 
   /** The size of the next batch to send. Infinity if waiting cannot make it larger. */
   get unsentBytes(): number {
-    const next = this.#batches.find((batch) => !batch.isDone && !batch.isInFlight)
+    const next = this.#batches.find(isUnsent)
     if (next === undefined) return 0
     return next.isOpen ? next.sizeBytes : Number.POSITIVE_INFINITY
   }
@@ -207,7 +207,7 @@ export class PartitionQueue implements TopicPartition {
       return undefined
     if (this.#isOrphaned) this.#failOrphans()
     this.#mustRewind = false
-    const index = this.#batches.findIndex((batch) => !batch.isDone && !batch.isInFlight)
+    const index = this.#batches.findIndex(isUnsent)
     if (index < 0 || index >= (nowMs < this.#trustedUntilMs ? maxWindow : 1)) return undefined
     let batch = this.#batches[index]!
     if (batch.sizeBytes > room.bytes && !room.isEmpty) return 'no room'
@@ -415,4 +415,8 @@ export class PartitionQueue implements TopicPartition {
 /** Sequences wrap around at 2^31. */
 function sequenceAfter({ numbers, recordCount }: PendingBatch): number {
   return ((numbers?.baseSequence ?? 0) + recordCount) % 2 ** 31
+}
+
+function isUnsent(batch: PendingBatch): boolean {
+  return !batch.isDone && !batch.isInFlight
 }

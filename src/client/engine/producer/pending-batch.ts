@@ -1,6 +1,7 @@
 import {
   type BatchStamps,
   batchHeaderBytes,
+  type Codec,
   GrowingBatch,
   type RecordParts,
 } from '../../../foundation/protocol/index.ts'
@@ -32,6 +33,9 @@ export interface BatchNumbers {
   readonly producerEpoch: number
   readonly baseSequence: number
 }
+
+const noNumbers: BatchNumbers = { producerId: -1, producerEpoch: -1, baseSequence: -1 }
+const fallbackCodecs = ['gzip', 'zstd', 'lz4', 'snappy'] as const
 
 /** The heap that a record's promise takes, roughly. */
 export const promiseBytes = 160
@@ -97,14 +101,18 @@ export class PendingBatch {
   /** The bytes to send. Above `fitBytes` the other codecs are tried too. */
   seal(stamps: Pick<BatchStamps, 'codec' | 'transactional'>, fitBytes: number): Buffer {
     if (this.#sealed !== undefined) return this.#sealed
-    let sealed = this.#records.seal({ ...stamps, ...this.#numbers })
-    for (const codec of ['gzip', 'zstd', 'lz4', 'snappy'] as const) {
-      if (sealed.length <= fitBytes) break
-      const other = this.#records.seal({ ...stamps, ...this.#numbers, codec })
+    let sealed = this.#sealWith(stamps.codec, stamps.transactional)
+    for (let i = 0; i < fallbackCodecs.length && sealed.length > fitBytes; i++) {
+      const other = this.#sealWith(fallbackCodecs[i]!, stamps.transactional)
       if (other.length < sealed.length) sealed = other
     }
     this.#sealed = sealed
     return sealed
+  }
+
+  #sealWith(codec: Codec = 'none', transactional = false): Buffer {
+    const { producerId, producerEpoch, baseSequence } = this.#numbers ?? noNumbers
+    return this.#records.seal({ codec, transactional, producerId, producerEpoch, baseSequence })
   }
 
   /** `baseOffset` is -1 with acks=0. */

@@ -250,16 +250,17 @@ export class Producer {
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#cluster.platform.timers.defer(() => this.#run())
+    this.#cluster.platform.timers.defer(this.#run)
   }
 
   /** Does all that can be done without waiting. It runs once after each turn of the event loop with a change. */
-  #run(): void {
+  readonly #run = (): void => {
     if (this.#blocked.size > 0) for (const topic of [...this.#blocked]) this.#admit(topic)
     this.#isScheduled = false
     this.#isHoldingBack = false
-    this.#forgetIdleTopics()
-    for (const [nodeId, queues] of this.#queuesByLeader()) this.#sendTo(nodeId, queues)
+    const nowMs = this.#settings.clock.monotonic()
+    if (nowMs >= this.#forgetAtMs) this.#forgetIdleTopics(nowMs)
+    this.#queuesByLeader(nowMs).forEach((queues, nodeId) => void this.#sendTo(nodeId, queues))
     if (this.#active.size > 0 || this.#blocked.size > 0) {
       this.#sweepTimer ??= this.#cluster.awake.timers.set(this.#sweepIntervalMs, () => this.#sweep(), {
         keepsAlive: true,
@@ -274,10 +275,8 @@ export class Producer {
   }
 
   /** A service may have a topic for each tenant or reply, and never hears that one was deleted. */
-  #forgetIdleTopics(): void {
-    const { clock, firstEpochs } = this.#settings
-    const nowMs = clock.monotonic()
-    if (nowMs < this.#forgetAtMs) return
+  #forgetIdleTopics(nowMs: number): void {
+    const { firstEpochs } = this.#settings
     this.#forgetAtMs = nowMs + maxTopicIdleMs
     const identity = this.#identity
     for (const topic of this.#topics.values()) {
@@ -328,13 +327,13 @@ export class Producer {
   }
 
   /** The partitions that may send. For the others, starts whatever they wait for. */
-  #queuesByLeader(): Map<number, PartitionQueue[]> {
-    const nowMs = this.#settings.clock.monotonic()
+  #queuesByLeader(nowMs: number): Map<number, PartitionQueue[]> {
     const byLeader = new Map<number, PartitionQueue[]>()
     const unprepared: PartitionQueue[] = []
-    for (const [queue, topic] of this.#active) {
-      if (queue.isEmpty) this.#active.delete(queue)
-      if (queue.isEmpty || queue.isPaused) continue
+    this.#active.forEach((topic, queue) => {
+      const { isEmpty } = queue
+      if (isEmpty) this.#active.delete(queue)
+      if (isEmpty || queue.isPaused) return
       if (nowMs - topic.loadedAtMs > metadataMaxAgeMs) this.#refresh(topic)
       if (this.#ownIdentity !== undefined && queue.needsOtherIdThan(this.#ownIdentity)) this.#ownIdentity = undefined
       const leaderId = topic.leaderOf(queue.partition) ?? -1
@@ -344,7 +343,7 @@ export class Producer {
       // The time of a retry is running, so it does not wait for its turn.
       else if (queue.isFailing) byLeader.get(leaderId)!.unshift(queue)
       else byLeader.get(leaderId)!.push(queue)
-    }
+    })
     if (unprepared.length > 0) void this.#prepare(unprepared)
     return byLeader
   }
@@ -394,14 +393,9 @@ export class Producer {
   }
 
   #sendTo(nodeId: number, queues: readonly PartitionQueue[]): void {
-    const link = this.#linkTo(nodeId)
+    const link = this.#links.get(nodeId) ?? this.#addLink(nodeId)
     if (!link.isConnected) return void link.connect(queues)
     const nowMs = this.#settings.clock.monotonic()
-    const settings = {
-      acks: this.#options.acks ?? -1,
-      transactionalId: this.#transaction?.transactionalId ?? null,
-      newestVersion: this.#transaction?.produceVersion ?? plainProduceVersion,
-    }
     while (link.hasRoom(nowMs)) {
       if (link.holdsBack(queues, nowMs)) {
         this.#isHoldingBack = true
@@ -409,7 +403,11 @@ export class Producer {
       }
       const taken = this.#takeBatches(nodeId, queues, nowMs, { bytes: link.requestBytes, isEmpty: true })
       if (taken.length === 0) return
-      void link.send(taken, settings)
+      void link.send(taken, {
+        acks: this.#options.acks ?? -1,
+        transactionalId: this.#transaction?.transactionalId ?? null,
+        newestVersion: this.#transaction?.produceVersion ?? plainProduceVersion,
+      })
     }
   }
 
@@ -429,7 +427,7 @@ export class Producer {
       try {
         const bytes = batch.seal(stamps, this.#options.maxBatchBytes ?? Number.POSITIVE_INFINITY)
         this.#checkSize(queue, bytes.length)
-        taken.push({ queue, batch, bytes })
+        taken.push({ topic: queue.topic, partition: queue.partition, queue, batch, bytes })
         room.bytes -= bytes.length + queue.topic.length + batchFrameBytes
         room.isEmpty = false
       } catch (error) {
@@ -453,14 +451,12 @@ export class Producer {
     this.#active.set(queue, topic)
   }
 
-  #linkTo(nodeId: number): BrokerLink {
-    const link =
-      this.#links.get(nodeId) ??
-      new BrokerLink(this.#cluster, nodeId, {
-        check: (connection) => this.#checkCluster(connection),
-        onRetry: (queue, failedId, error) => void this.#recover(queue, failedId, error),
-        onChange: () => this.#schedule(),
-      })
+  #addLink(nodeId: number): BrokerLink {
+    const link = new BrokerLink(this.#cluster, nodeId, {
+      check: (connection) => this.#checkCluster(connection),
+      onRetry: (queue, failedId, error) => void this.#recover(queue, failedId, error),
+      onChange: () => this.#schedule(),
+    })
     this.#links.set(nodeId, link)
     return link
   }

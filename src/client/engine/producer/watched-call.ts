@@ -1,3 +1,4 @@
+import type { Timer } from '../../../foundation/platform/index.ts'
 import type { Cluster, Role } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { connectionFaultText } from '../errors.ts'
@@ -14,15 +15,24 @@ interface Watch {
 }
 
 /** Closes the connection if `call` is overdue, or its broker is silent and has lost its role. `call` then fails. */
-export async function watchCall(cluster: Cluster, call: Promise<unknown>, watch: Watch): Promise<void> {
+export function watchCall(cluster: Cluster, call: Promise<unknown>, watch: Watch): void {
+  const { cancel } = startWatch(cluster, watch)
+  call.then(cancel, cancel)
+}
+
+/** As `watchCall`, for a caller that cancels the watch itself when the call has ended. */
+export function startWatch(cluster: Cluster, watch: Watch): Timer {
   const { connection, nodeId, role, subject, timeoutMs, expectedMs = 0 } = watch
-  const giveUp = () => connection.abandon(`No response to ${subject} within ${timeoutMs} ms`)
-  const timer = connection.whenSilent(timeoutMs, giveUp)
-  const ignore = () => undefined
-  try {
-    await cluster.unlessReplaced(nodeId, role, call.then(ignore, ignore), expectedMs)
-  } catch (error) {
-    connection.abandon(connectionFaultText(error))
+  const overdue = connection.whenSilent(timeoutMs, () =>
+    connection.abandon(`No response to ${subject} within ${timeoutMs} ms`),
+  )
+  const replaced = cluster.whenReplaced(nodeId, role, expectedMs, (error) =>
+    connection.abandon(connectionFaultText(error)),
+  )
+  return {
+    cancel: () => {
+      overdue.cancel()
+      replaced.cancel()
+    },
   }
-  timer.cancel()
 }
