@@ -65,13 +65,15 @@ export class Admission {
 
   /** False if the socket should pause. A close is not seen during a pause. */
   get wantsBytes(): boolean {
-    const { intake, inFlight } = this.#parts
     if (this.isThrottled) return false
+    if (this.#waiting === undefined) return true
+    const { intake, inFlight } = this.#parts
+    const { state } = this.#waiting
     // A wait for a turn is mostly too short to be worth a pause. A long poll or a join must end if the peer closes.
-    if (this.state === 'awaits-turn' || (this.state === 'behind-requests' && inFlight.awaitsRead))
+    if (state === 'awaits-turn' || (state === 'behind-requests' && inFlight.awaitsRead))
       return intake.memory.heldBytes <= maxReadAheadBytes
     // A wait for memory can be long. Reading until anything else arrives shows whether the peer gives up.
-    return this.state === 'awaits-memory' ? !intake.hasMore : this.state === undefined
+    return state === 'awaits-memory' && !intake.hasMore
   }
 
   /** Returns true if `request` must begin now. Otherwise it waits here. `grant` is the queue that it has just left. */

@@ -140,7 +140,7 @@ export class Connection implements ConnectionFacts {
   noteFollowerRequest(): void {
     this.#intake.isFollower = true
     // A handler may run late, so its request need not be the last one.
-    for (const request of this.#inFlight.requests) if (request.heldBytes > 0) this.#inFlight.releaseMemory(request)
+    this.#inFlight.releaseAllMemory()
     this.#updateReading()
   }
 
@@ -169,8 +169,12 @@ export class Connection implements ConnectionFacts {
   }
 
   #waitForRoom(): Promise<void> | undefined {
+    const isAdmitted = this.signal.aborted || this.#host.responses.admit(this.#responses, this.hasWaitingRequest)
+    return isAdmitted ? undefined : this.#queueForRoom()
+  }
+
+  #queueForRoom(): Promise<void> {
     const { responses, scheduler } = this.#host
-    if (this.signal.aborted || responses.admit(this.#responses, this.hasWaitingRequest)) return undefined
     return new Promise((resolve) => {
       const resume = (): void => {
         leaveQueue()

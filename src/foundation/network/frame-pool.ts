@@ -48,7 +48,7 @@ export class FramePool {
   take(sizeBytes: number): Buffer {
     const shared = sizeBytes > minSharedBytes ? this.#arena?.take(sizeBytes) : undefined
     if (shared !== undefined) return shared
-    const index = sizeBytes <= maxUnpooledBytes ? -1 : classes.findIndex((each) => sizeBytes <= each)
+    const index = classOf(sizeBytes)
     if (index < 0) return Buffer.allocUnsafe(sizeBytes)
     if (this.#lentBytes > this.#maxLentBytes) return Buffer.allocUnsafeSlow(sizeBytes)
     const pooled = this.#takeFree(index) ?? this.#allocate(index)
@@ -86,4 +86,11 @@ export class FramePool {
     this.#freeBytes -= pooled?.buffer.length ?? 0
     return pooled
   }
+}
+
+/** The index in `classes`, or -1 for a size that is not pooled. */
+function classOf(sizeBytes: number): number {
+  if (sizeBytes <= maxUnpooledBytes) return -1
+  for (let index = 0; index < classes.length; index++) if (sizeBytes <= classes[index]!) return index
+  return -1
 }

@@ -25,9 +25,10 @@ export class FrameReader {
   /** A frame up to this size gets all of its memory at once. For a peer whose lengths can be believed. */
   trustedBytes = 0
   readonly #pool: FrameMemory | undefined
-  /** Chunks not cut yet, oldest first; the first one from `#position` on. */
-  readonly #chunks: Buffer[] = []
+  /** The oldest chunk that is not cut yet, from `#position` on. Mostly it is the only one. */
+  #chunk: Buffer | undefined
   #position = 0
+  readonly #laterChunks: Buffer[] = []
   /** This many chunks at the front are copies from `#take`. */
   #keptCount = 0
   /** Bytes of the length that were read so far, 0 to 3, and their value. */
@@ -46,7 +47,9 @@ export class FrameReader {
 
   /** Takes `chunk`, which must stay as it is until `keep`, or until `next` has returned undefined. */
   push(chunk: Buffer): void {
-    if (chunk.length > 0) this.#chunks.push(chunk)
+    if (chunk.length === 0) return
+    if (this.#chunk === undefined) this.#chunk = chunk
+    else this.#laterChunks.push(chunk)
   }
 
   /**
@@ -54,15 +57,21 @@ export class FrameReader {
    * and fresh buffers for it would set off full garbage collections.
    */
   keep(): void {
-    const last = this.#chunks.length - 1
-    if (last < this.#keptCount) return
-    const chunk = this.#chunks[last]!
-    const start = last === 0 ? this.#position : 0
-    const copy = this.#take(chunk.length - start).subarray(0, chunk.length - start)
-    copyBytes(chunk, start, chunk.length, copy, 0)
-    this.#chunks[last] = copy
-    this.#keptCount = last + 1
-    if (last === 0) this.#position = 0
+    const later = this.#laterChunks
+    if (this.#chunk === undefined || this.#keptCount > later.length) return
+    this.#keptCount = later.length + 1
+    if (later.length > 0) later.push(this.#copyOf(later.pop()!, 0))
+    else {
+      this.#chunk = this.#copyOf(this.#chunk, this.#position)
+      this.#position = 0
+    }
+  }
+
+  #copyOf(chunk: Buffer, start: number, end = chunk.length): Buffer {
+    const room = this.#take(end - start)
+    const copy = room.length === end - start ? room : room.subarray(0, end - start)
+    copyBytes(chunk, start, end, copy, 0)
+    return copy
   }
 
   /** True when a frame has begun that isn't whole. Meaningful after `next` returned undefined. */
@@ -96,9 +105,7 @@ export class FrameReader {
   stop(): void {
     if (this.#collected !== undefined) this.#pool?.giveBack(this.#collected)
     this.#collected = undefined
-    for (const chunk of this.#chunks.slice(0, this.#keptCount)) this.#pool?.giveBack(chunk)
-    this.#chunks.length = 0
-    this.#keptCount = 0
+    while (this.#chunk !== undefined) this.#consume(this.#chunk, this.#chunk.length)
   }
 
   /**
@@ -107,13 +114,11 @@ export class FrameReader {
    */
   next(): Buffer | undefined {
     if (this.#expectedBytes < 0) {
-      if (!this.#readLength()) return undefined
-      const chunk = this.#chunks[0]
+      if (this.#chunk === undefined || !this.#readLength()) return undefined
+      const chunk = this.#chunk
       const end = this.#position + this.#expectedBytes
       if (chunk !== undefined && end <= chunk.length) {
-        const room = this.#take(this.#expectedBytes)
-        const frame = room.length === this.#expectedBytes ? room : room.subarray(0, this.#expectedBytes)
-        copyBytes(chunk, this.#position, end, frame, 0)
+        const frame = this.#copyOf(chunk, this.#position, end)
         this.#expectedBytes = -1
         this.#consume(chunk, end)
         return frame
@@ -128,16 +133,16 @@ export class FrameReader {
 
   /** Reads the int32 that begins a frame into `#expectedBytes`; false when it isn't all there. */
   #readLength(): boolean {
-    let chunk = this.#chunks[0]
+    let chunk = this.#chunk
     while (chunk !== undefined) {
       let position = this.#position
-      while (this.#lengthBytes < 4 && position < chunk.length) {
-        this.#lengthValue = (this.#lengthValue << 8) | chunk[position++]!
-        this.#lengthBytes++
-      }
+      const end = Math.min(chunk.length, position + 4 - this.#lengthBytes)
+      let length = this.#lengthValue
+      this.#lengthBytes += end - position
+      while (position < end) length = (length << 8) | chunk[position++]!
+      this.#lengthValue = length
       this.#consume(chunk, position)
       if (this.#lengthBytes === 4) {
-        const length = this.#lengthValue
         this.#lengthBytes = 0
         this.#lengthValue = 0
         if (length < 0 || length > this.maxFrameBytes) throw new FrameError(length, this.maxFrameBytes)
@@ -145,14 +150,14 @@ export class FrameReader {
         this.#collectedBytes = 0
         return true
       }
-      chunk = this.#chunks[0]
+      chunk = this.#chunk
     }
     return false
   }
 
   /** Moves bytes from the chunks into `#collected` until the frame is whole or there are no more. */
   #collect(): Buffer | undefined {
-    let chunk = this.#chunks[0]
+    let chunk = this.#chunk
     while (chunk !== undefined) {
       const taken = Math.min(this.#expectedBytes - this.#collectedBytes, chunk.length - this.#position)
       const target = this.#roomFor(this.#collectedBytes + taken)
@@ -164,7 +169,7 @@ export class FrameReader {
         this.#expectedBytes = -1
         return target.length === this.#collectedBytes ? target : target.subarray(0, this.#collectedBytes)
       }
-      chunk = this.#chunks[0]
+      chunk = this.#chunk
     }
     return undefined
   }
@@ -191,7 +196,7 @@ export class FrameReader {
 
   #consume(chunk: Buffer, position: number): void {
     if (position === chunk.length) {
-      this.#chunks.shift()
+      this.#chunk = this.#laterChunks.shift()
       this.#position = 0
       if (this.#keptCount === 0) return
       this.#keptCount--

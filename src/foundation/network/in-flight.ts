@@ -1,4 +1,4 @@
-import { assert } from '../base/index.ts'
+import { assert, byteLengthOf } from '../base/index.ts'
 import type { ConnectionHost } from './connection-host.ts'
 import type { RequestTimes } from './probe.ts'
 import type { Answer, CloseAnswer } from './request-handler.ts'
@@ -23,6 +23,8 @@ export class Request implements RequestTimes {
   heldBytes: number
   reservation: Reservation | undefined
   answer: Answer | undefined
+  /** The bytes that the answer puts on the wire. They count as response memory until they are written. */
+  answerBytes = 0
   isInWindow = false
 
   constructor({ handler }: ConnectionHost, frame: Buffer, receivedMs: number) {
@@ -96,7 +98,8 @@ export class InFlight {
       return false
     }
     this.#setAnswer(request, answer)
-    this.#host.responses.add(this.#responseMemory, sizeOf(answer))
+    request.answerBytes = sizeOf(answer)
+    this.#host.responses.add(this.#responseMemory, request.answerBytes)
     return true
   }
 
@@ -108,9 +111,15 @@ export class InFlight {
   }
 
   releaseMemory(request: Request): void {
+    if (request.heldBytes === 0) return
     this.#host.requests.release(this.#requestMemory, request.heldBytes, request.reservation)
     request.heldBytes = 0
     request.reservation = undefined
+  }
+
+  releaseAllMemory(): void {
+    const requests = this.#requests
+    for (let i = 0; i < requests.length; i++) this.releaseMemory(requests[i]!)
   }
 
   /** Removes the answered requests at the front, up to and including a refused one. Undefined if there is none. */
@@ -134,7 +143,7 @@ export class InFlight {
       if (isKept(request)) this.#requests.push(request)
       else if (request.answer === undefined) this.#setAnswer(request, 'none')
       else {
-        this.#host.responses.remove(this.#responseMemory, sizeOf(request.answer))
+        this.#host.responses.remove(this.#responseMemory, request.answerBytes)
         releaseOf(request.answer)?.()
       }
     }
@@ -145,12 +154,8 @@ export function isRefusal(answer: Answer): answer is CloseAnswer {
   return answer !== 'none' && 'close' in answer
 }
 
-/** Bytes that an answer puts on the wire. */
-export function sizeOf(answer: Answer): number {
-  if (answer === 'none' || 'close' in answer) return 0
-  let bytes = 0
-  for (const chunk of answer.chunks) bytes += chunk.length
-  return bytes
+function sizeOf(answer: Answer): number {
+  return answer === 'none' || 'close' in answer ? 0 : byteLengthOf(answer.chunks)
 }
 
 export function releaseOf(answer: Answer): (() => void) | undefined {

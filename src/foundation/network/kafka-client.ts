@@ -1,4 +1,4 @@
-import { messageOf } from '../base/index.ts'
+import { deferred, messageOf } from '../base/index.ts'
 import type { Platform, Socket, Timer, Timers, TlsIdentity } from '../platform/index.ts'
 import {
   type Api,
@@ -68,8 +68,7 @@ interface Pending {
   readonly correlationId: number
   readonly timer: Timer | undefined
   readonly timeoutMs: number
-  readonly resolve: (response: unknown) => void
-  readonly reject: (error: KafkaClientError) => void
+  readonly response: { resolve(response: unknown): void; reject(error: KafkaClientError): void }
 }
 
 /**
@@ -150,21 +149,13 @@ export class KafkaClient {
     api: Api<Request, Response>,
     version: number,
     body: MessageInput<Request>,
-    options: { readonly timeoutMs?: number } = {},
+    options?: { readonly timeoutMs?: number },
   ): Promise<MessageType<Response>> {
-    const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs
+    const timeoutMs = options?.timeoutMs ?? this.#options.timeoutMs
     const held = this.#renewIfDue()
-    if (held === undefined) return this.#request(api, version, body, timeoutMs)
-    return new Promise((resolve, reject) => {
-      held.push(() => {
-        try {
-          if (this.#fault !== undefined) throw this.#fault
-          this.#await(api, version, this.#send(api, version, body), timeoutMs, resolve, reject)
-        } catch (error) {
-          reject(error)
-        }
-      })
-    })
+    return held === undefined
+      ? this.#request(api, version, body, timeoutMs)
+      : this.#requestLater(held, api, version, body, timeoutMs)
   }
 
   get isRenewalDue(): boolean {
@@ -252,6 +243,25 @@ export class KafkaClient {
     return held
   }
 
+  #requestLater<Request extends ApiMessage, Response extends ApiMessage>(
+    held: (() => void)[],
+    api: Api<Request, Response>,
+    version: number,
+    body: MessageInput<Request>,
+    timeoutMs: number,
+  ): Promise<MessageType<Response>> {
+    const response = deferred<MessageType<Response>>()
+    held.push(() => {
+      try {
+        if (this.#fault !== undefined) throw this.#fault
+        this.#await(api, version, this.#send(api, version, body), timeoutMs, response)
+      } catch (error) {
+        response.reject(error)
+      }
+    })
+    return response.promise
+  }
+
   #request<Request extends ApiMessage, Response extends ApiMessage>(
     api: Api<Request, Response>,
     version: number,
@@ -259,30 +269,20 @@ export class KafkaClient {
     timeoutMs: number,
   ): Promise<MessageType<Response>> {
     if (this.#fault !== undefined) return Promise.reject(this.#fault)
-    const correlationId = this.#send(api, version, body)
-    return new Promise((resolve, reject) => this.#await(api, version, correlationId, timeoutMs, resolve, reject))
+    const response = deferred<MessageType<Response>>()
+    this.#await(api, version, this.#send(api, version, body), timeoutMs, response)
+    return response.promise
   }
 
-  #await(
-    api: Api,
-    version: number,
-    correlationId: number,
-    timeoutMs: number,
-    resolve: (response: never) => void,
-    reject: Pending['reject'],
-  ): void {
+  #await(api: Api, version: number, correlationId: number, timeoutMs: number, response: Pending['response']): void {
+    const timer = Number.isFinite(timeoutMs) ? this.#startTimeout(api, timeoutMs) : undefined
+    this.#pending.push({ api, version, correlationId, timer, timeoutMs, response })
+  }
+
+  #startTimeout(api: Api, timeoutMs: number): Timer {
     const { platform, requestTimers = platform.timers } = this.#options
     const giveUp = () => this.#fail(`No response to ${api.name} within ${timeoutMs} ms`, { isTimeout: true })
-    const timer = Number.isFinite(timeoutMs) ? requestTimers.set(timeoutMs, giveUp) : undefined
-    this.#pending.push({
-      api,
-      version,
-      correlationId,
-      timer,
-      timeoutMs,
-      resolve: resolve as Pending['resolve'],
-      reject,
-    })
+    return requestTimers.set(timeoutMs, giveUp)
   }
 
   #send<Request extends ApiMessage>(api: Api<Request>, version: number, body: MessageInput<Request>): number {
@@ -331,7 +331,7 @@ export class KafkaClient {
     else if (this.#memory !== undefined && api === ownApis.Replicate) this.#recordFrames.push(frame)
     this.#pending.shift()
     pending.timer?.cancel()
-    pending.resolve(response)
+    pending.response.resolve(response)
   }
 
   #fail(message: string, details?: { cause?: unknown; isTimeout?: boolean }): void {
@@ -347,9 +347,9 @@ export class KafkaClient {
 
   #rejectAll(fault: KafkaClientError): void {
     this.#renewalTimer?.cancel()
-    for (const { timer, reject } of this.#pending) {
+    for (const { timer, response } of this.#pending) {
       timer?.cancel()
-      reject(fault)
+      response.reject(fault)
     }
     this.#pending.length = 0
   }

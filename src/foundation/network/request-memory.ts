@@ -214,11 +214,13 @@ export class RequestMemory {
   #planResume(): void {
     if (this.#waitingCount === 0 || this.#isResumePlanned) return
     this.#isResumePlanned = true
-    this.#options.platform.timers.defer(() => {
-      this.#isResumePlanned = false
-      this.#resumeOldest()
-      this.#resumeNewest()
-    })
+    this.#options.platform.timers.defer(this.#resumeSome)
+  }
+
+  readonly #resumeSome = (): void => {
+    this.#isResumePlanned = false
+    this.#resumeOldest()
+    this.#resumeNewest()
   }
 
   /** No frame overtakes another in its pool, so each gets its turn. */

@@ -173,11 +173,13 @@ export class ResponseMemory {
   #planAdmission(): void {
     if (this.#waiting.size === 0 || !this.#hasRoomForWaiting || this.#isAdmissionPlanned) return
     this.#isAdmissionPlanned = true
-    this.#options.timers.defer(() => {
-      this.#admitWaiting()
-      this.#isAdmissionPlanned = false
-      this.#planAdmission()
-    })
+    this.#options.timers.defer(this.#runAdmission)
+  }
+
+  readonly #runAdmission = (): void => {
+    this.#admitWaiting()
+    this.#isAdmissionPlanned = false
+    this.#planAdmission()
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Socket } from '../platform/index.ts'
 import type { ConnectionHost } from './connection-host.ts'
-import { isRefusal, type Request, releaseOf, sizeOf } from './in-flight.ts'
+import { isRefusal, type Request, releaseOf } from './in-flight.ts'
 import type { ListenerProbe } from './probe.ts'
 import type { ResponseAccount } from './response-memory.ts'
 import type { LoopClient } from './scheduling/loop-client.ts'
@@ -68,14 +68,8 @@ export class ResponseWriter {
 
   /** Sends the answers of `requests` in one write. */
   write(requests: readonly Request[]): void {
-    const { host, socket, probe, loop, memory, onWritten } = this.#parts
-    const chunks: Uint8Array[] = []
-    let bytes = 0
-    for (const { answer = 'none' } of requests) {
-      if (answer === 'none' || isRefusal(answer)) continue
-      bytes += sizeOf(answer)
-      for (const chunk of answer.chunks) chunks.push(chunk)
-    }
+    const { host, socket, loop } = this.#parts
+    const bytes = requests.reduce(addAnswerBytes, 0)
     const beganMs = host.monotonic()
     if (bytes === 0 || this.#socketState === 'closed') {
       this.#finish(requests, bytes, beganMs, beganMs)
@@ -83,24 +77,29 @@ export class ResponseWriter {
     }
     this.#unwritten += requests.length
     this.#handedBytes += bytes
-    const onSent = (): void => {
-      const nowMs = host.monotonic()
-      this.#unwritten -= requests.length
-      this.#checkedQueuedBytes = -1
-      probe.bytesOut.value += bytes
-      host.responses.noteWrite(memory, nowMs - beganMs)
-      this.#finish(requests, bytes, beganMs, nowMs)
-      onWritten(nowMs)
-    }
+    const onSent = () => this.#onSent(requests, bytes, beganMs)
+    const chunks = requests.length === 1 ? chunksOf(requests[0]!) : requests.flatMap(chunksOf)
     const joined = chunks.length > 1 && bytes <= maxJoinedBytes ? [Buffer.concat(chunks, bytes)] : chunks
     if (!socket.write(joined, onSent, true)) this.#socketState = 'full'
     host.scheduler.noteWritten(bytes)
     loop.count(beganMs, 0, 0, bytes)
   }
 
+  #onSent(requests: readonly Request[], bytes: number, beganMs: number): void {
+    const { host, probe, memory, onWritten } = this.#parts
+    const nowMs = host.monotonic()
+    this.#unwritten -= requests.length
+    this.#checkedQueuedBytes = -1
+    probe.bytesOut.value += bytes
+    host.responses.noteWrite(memory, nowMs - beganMs)
+    this.#finish(requests, bytes, beganMs, nowMs)
+    onWritten(nowMs)
+  }
+
   #finish(requests: readonly Request[], bytes: number, beganMs: number, endedMs: number): void {
     const { host, memory } = this.#parts
-    for (const request of requests) {
+    for (let i = 0; i < requests.length; i++) {
+      const request = requests[i]!
       const { answer = 'none', answeredMs } = request
       releaseOf(answer)?.()
       if (answer === 'none') host.probe.recordRequest(request, answeredMs, answeredMs)
@@ -112,4 +111,12 @@ export class ResponseWriter {
     }
     host.responses.remove(memory, bytes)
   }
+}
+
+function addAnswerBytes(sum: number, { answerBytes }: Request): number {
+  return sum + answerBytes
+}
+
+function chunksOf({ answer = 'none' }: Request): readonly Uint8Array[] {
+  return answer === 'none' || isRefusal(answer) ? [] : answer.chunks
 }

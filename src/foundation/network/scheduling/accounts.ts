@@ -77,15 +77,18 @@ export class KindQueues {
 
 /** The sums of one account in one period. */
 class Period {
-  readonly number: number
+  readonly startMs: number
+  /** Exclusive. */
+  readonly endMs: number
   requests = 0
   bytesIn = 0
   bytesOut = 0
   workerMs = 0
   readonly byApi = new Map<string, { usedMs: number }>()
 
-  constructor(number: number) {
-    this.number = number
+  constructor(nowMs: number) {
+    this.startMs = Math.floor(nowMs / periodMs) * periodMs
+    this.endMs = this.startMs + periodMs
   }
 }
 
@@ -109,10 +112,11 @@ export class Account {
   }
 
   periodAt(nowMs: number): Period {
-    const number = Math.floor(nowMs / periodMs)
-    const periods = this.#periods
-    if (periods.at(-1)?.number !== number && periods.push(new Period(number)) > keptPeriods) periods.shift()
-    return periods.at(-1)!
+    const latest = this.#periods.at(-1)
+    if (latest !== undefined && nowMs < latest.endMs) return latest
+    const period = new Period(nowMs)
+    if (this.#periods.push(period) > keptPeriods) this.#periods.shift()
+    return period
   }
 
   charge({ address, software }: Origin, { name }: WorkKind, usedMs: number, nowMs: number): void {
@@ -151,7 +155,7 @@ export class Account {
   }
 
   #periodsSince(sinceMs: number): Period[] {
-    return this.#periods.filter(({ number }) => number * periodMs >= sinceMs)
+    return this.#periods.filter(({ startMs }) => startMs >= sinceMs)
   }
 }
 
