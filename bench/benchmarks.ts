@@ -55,6 +55,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     flags: 'rows against quick',
     load: () => import('./instructions/index.ts'),
   },
+  'processor-time': {
+    summary: 'the processor time for one message, in three real nodes and the client',
+    flags: 'runs against seconds warm-up',
+    runs: () => [3, 3],
+    load: () => import('./processor-time/index.ts'),
+  },
   'kept-records': {
     summary: 'memory while the states of jobs expire as fast as they come, and the load of a million results',
     flags: 'rows seconds',

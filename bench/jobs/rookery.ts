@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { counted } from '../../src/foundation/base/index.ts'
+import { cpuSeconds } from '../../test/support/processes/programs.ts'
 import { v8BackgroundSeconds } from '../rig/jit-compiler.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
 import { keptSeconds } from './cases.ts'
@@ -54,6 +55,8 @@ async function start(system: string, checkout: string, { nodeCount, stack }: Sit
       isQueue,
       hasIds: partitions === 1 && existsSync(join(checkout, 'src/client/queue/job-ids.ts')),
       compilerSeconds: () => nodes.reduce((sum, { pid }) => sum + v8BackgroundSeconds(pid), 0),
+      processorSeconds: async () =>
+        (await Promise.all(nodes.map(({ pid }) => cpuSeconds(pid)))).reduce((sum, each) => sum + each),
       async open(options) {
         await kafka.createTopic(options.name, { partitions })
         return await (isQueue ? openWorker : openConsumer)(options)

@@ -8,6 +8,7 @@ import type { Side } from './system.ts'
 /** A sender and a consumer on a new channel of one side. */
 export interface Service extends AsyncDisposable {
   readonly side: Side
+  readonly sentCount: number
   measure(seconds: number): Promise<Figures>
 }
 
@@ -68,5 +69,12 @@ export async function openService(side: Side, { callers, pauseMs, concurrency, i
   }
   // The first messages wait for the consumer's connections.
   await measure(0)
-  return { side, measure, [Symbol.asyncDispose]: async () => void (await channel.close()) }
+  return {
+    side,
+    measure,
+    get sentCount() {
+      return sequence
+    },
+    [Symbol.asyncDispose]: async () => void (await channel.close()),
+  }
 }

@@ -30,6 +30,8 @@ export interface Side {
   readonly hasIds?: boolean
   /** The processor time of the servers' JIT compilers so far. Left out if they compile nothing while they run. */
   compilerSeconds?(): number
+  /** The processor time of the servers so far. Only Rookery tells it. */
+  processorSeconds?(): Promise<number>
   open(options: ChannelOptions): Promise<Channel>
 }
 
