@@ -24,7 +24,7 @@ import { type Found, Partition } from '../partition.ts'
 import { checkFollower, checkPosition, isOnlyUploaded, type ReadSources, sendToStore } from '../reads/fetch-attempt.ts'
 import type { ChangeKind } from '../reads/partition-changes.ts'
 import type { PushedPartition, PushResponse, PushStream, ReplicaRefusal, ReplicaRefused } from '../service.ts'
-import { type Subscriber, Subscription } from './subscription.ts'
+import { noChunks, type Subscriber, Subscription } from './subscription.ts'
 
 interface PushSenderOptions extends ReadSources {
   /** Called for each request, also without subscriptions: it shows that the follower reaches this broker. */
@@ -51,7 +51,6 @@ const loneHighWatermarkMs = 10
 /** A throttle may be lifted while replicas wait for it. */
 const maxRestMs = 500
 
-const noChunks: readonly Buffer[] = []
 const emptyResponse: PushResponse = { partitions: [], release() {} }
 
 export class PushSender implements PushStream, Subscriber {
@@ -78,7 +77,7 @@ export class PushSender implements PushStream, Subscriber {
   readonly #moved = new MarkedQueue<Subscription>(3)
   readonly #outsideIsr = new Set<Subscription>()
   /** Contents of the next response. */
-  #reads = new Map<Subscription, ReadResult>()
+  readonly #unsent = new MarkedQueue<Subscription>(4)
   #endings: PushedPartition[] = []
 
   /** Bytes that were read, or are being read, and that the follower has not finished with. */
@@ -137,7 +136,9 @@ export class PushSender implements PushStream, Subscriber {
 
   onChanged(subscription: Subscription, kind: ChangeKind): void {
     if (kind !== 'committed') {
-      this.#changed.add(subscription)
+      // New records only need a read, which has checks of its own.
+      if (kind === 'appended') this.#enqueue(subscription)
+      else this.#changed.add(subscription)
       if (this.#waiting.length > 0) this.#planTurn()
       return
     }
@@ -283,9 +284,10 @@ export class PushSender implements PushStream, Subscriber {
     this.#byPartition.delete(subscription.partition)
     const lists = [this.#changed, this.#inSyncUnread, this.#catchingUp, this.#resting, this.#moved, this.#outsideIsr]
     for (const list of lists) list.delete(subscription)
-    const read = this.#reads.get(subscription)
+    const read = subscription.unsent
     if (read === undefined) return
-    this.#reads.delete(subscription)
+    this.#unsent.delete(subscription)
+    subscription.unsent = undefined
     this.#usedBytes -= read.sizeBytes
     read.release()
   }
@@ -294,7 +296,7 @@ export class PushSender implements PushStream, Subscriber {
 
   get #hasResponse(): boolean {
     const mustRespond = this.#isResponseDue || this.#waiting.length > this.#limits.window
-    return this.#waiting.length > 0 && (mustRespond || this.#reads.size > 0 || this.#endings.length > 0)
+    return this.#waiting.length > 0 && (mustRespond || this.#unsent.size > 0 || this.#endings.length > 0)
   }
 
   /** True if a turn would get something done. */
@@ -444,16 +446,18 @@ export class PushSender implements PushStream, Subscriber {
     const result = await read.catch((error: unknown) => subscription.partition.refusalOf(error))
     this.#inSyncReadCount -= inSyncCount
     this.#usedBytes -= maxBytes
-    if (!('reason' in result)) this.#onRead(subscription, result)
-    else if (this.#check(subscription)) this.#end(subscription, result.reason)
+    if (!this.#check(subscription)) {
+      if ('release' in result) result.release()
+    } else if ('reason' in result) this.#end(subscription, result.reason)
+    else this.#onRead(subscription, result)
     this.#hasFinishedDiskRead = true
     this.#planTurn()
   }
 
+  /** Call `#check` first. */
   #onRead(subscription: Subscription, read: ReadResult | OffsetOutOfRange): void {
     const { partition, sentOffset } = subscription
     if ('outOfRange' in read) {
-      if (!this.#check(subscription)) return
       const moved = isOnlyUploaded(partition, sentOffset)
         ? sendToStore(partition, this.follower, sentOffset)
         : undefined
@@ -461,8 +465,7 @@ export class PushSender implements PushStream, Subscriber {
       return
     }
     const { replica } = this.follower
-    if (!this.#check(subscription)) read.release()
-    else if (read.sizeBytes === 0) {
+    if (read.sizeBytes === 0) {
       // The log has no batch for the offsets before its end. The follower tries again after a pause.
       read.release()
       this.#end(subscription, 'offset-not-available')
@@ -473,7 +476,8 @@ export class PushSender implements PushStream, Subscriber {
       if (isFirst && sentOffset < partition.highWatermark) partition.leadership!.noteServed(replica, sentOffset)
       if (partition.isThrottledAsLeader) this.#options.quotas.leader.record(read.sizeBytes)
       this.#usedBytes += read.sizeBytes
-      this.#reads.set(subscription, read)
+      subscription.unsent = read
+      this.#unsent.add(subscription)
     }
   }
 
@@ -483,17 +487,18 @@ export class PushSender implements PushStream, Subscriber {
     const partitions: PushedPartition[] = []
     const reads: ReadResult[] = []
     const nowMs = this.#options.platform.clock.monotonic()
-    const later = new Map<Subscription, ReadResult>()
     let catchUpBytes = 0
-    for (const [subscription, read] of this.#reads) {
+    for (let leftCount = this.#unsent.size; leftCount > 0; leftCount--) {
+      const subscription = this.#unsent.take()!
       if (!this.#check(subscription)) continue
+      const read = subscription.unsent!
       if (subscription.isInSync) this.#lastLiveMs = nowMs
       else if (
         nowMs - this.#lastLiveMs < liveRecentlyMs &&
         subscription.sentOffset < subscription.partition.highWatermark
       ) {
         if (catchUpBytes > 0 && catchUpBytes + read.sizeBytes > maxCatchUpResponseBytes) {
-          later.set(subscription, read)
+          this.#unsent.add(subscription)
           continue
         }
         catchUpBytes += read.sizeBytes
@@ -504,8 +509,6 @@ export class PushSender implements PushStream, Subscriber {
       subscription.partition.traffic?.countSent(read.sizeBytes, false)
       this.#enqueue(subscription)
     }
-    // After `clear`, the map's former table would keep the reads alive until a full garbage collection.
-    this.#reads = later
     while (this.#moved.size > 0) {
       const subscription = this.#moved.take()!
       if (subscription.hasNewOffsets && this.#check(subscription)) partitions.push(subscription.send())

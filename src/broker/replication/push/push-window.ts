@@ -13,28 +13,34 @@ const periodMs = 5000
 export class PushWindow {
   readonly #roundTrip: RecentLeast
   readonly #storing: RecentLeast
-  readonly #fixedSize: number | undefined
+  readonly #isFixed: boolean
+  #size: number
 
   /** `fixedSize` is the operator's `replica.push.window`. */
   constructor(clock: Clock, fixedSize: number | undefined) {
     this.#roundTrip = new RecentLeast(clock)
     this.#storing = new RecentLeast(clock)
-    this.#fixedSize = fixedSize
+    this.#isFixed = fixedSize !== undefined
+    this.#size = fixedSize ?? 1
   }
 
   get size(): number {
-    if (this.#fixedSize !== undefined) return this.#fixedSize
-    const intervalMs = Math.max(minIntervalMs, this.#storing.value ?? 0)
-    return Math.min(maxWindow, 1 + Math.floor((this.#roundTrip.value ?? 0) / intervalMs))
+    return this.#size
   }
 
   /** The time from a request to its response, less the time for which the leader held the request. */
   noteRoundTrip(durationMs: number): void {
-    this.#roundTrip.note(Math.max(0, durationMs))
+    if (this.#roundTrip.note(Math.max(0, durationMs))) this.#resize()
   }
 
   noteStored(durationMs: number): void {
-    this.#storing.note(durationMs)
+    if (this.#storing.note(durationMs)) this.#resize()
+  }
+
+  #resize(): void {
+    if (this.#isFixed) return
+    const intervalMs = Math.max(minIntervalMs, this.#storing.value ?? 0)
+    this.#size = Math.min(maxWindow, 1 + Math.floor((this.#roundTrip.value ?? 0) / intervalMs))
   }
 }
 
@@ -55,12 +61,14 @@ class RecentLeast {
     return least === Number.POSITIVE_INFINITY ? undefined : least
   }
 
-  note(sample: number): void {
+  /** Returns true if `value` may have changed. */
+  note(sample: number): boolean {
     const nowMs = this.#clock.monotonic()
     if (nowMs >= this.#periodEndMs) {
       this.#previous = this.#current
-      this.#current = sample
       this.#periodEndMs = nowMs + periodMs
-    } else if (sample < this.#current) this.#current = sample
+    } else if (sample >= this.#current) return false
+    this.#current = sample
+    return true
   }
 }

@@ -6,6 +6,8 @@ import type { Partition } from '../partition.ts'
 import type { ChangeKind, ChangeListener } from '../reads/partition-changes.ts'
 import type { PushedPartition } from '../service.ts'
 
+export const noChunks: readonly Buffer[] = []
+
 /** A subscription's view of its connection. */
 export interface Subscriber {
   readonly follower: Pick<FollowerFetch, 'replica' | 'brokerEpoch' | 'followsLogStart'>
@@ -32,6 +34,8 @@ export class Subscription implements ChangeListener, Marked {
   maxReadOffset: Offset
   /** A read from `sentOffset` is under way, or waits for a response. */
   isReading: boolean = false
+  /** The finished read that waits for a response. */
+  unsent: ReadResult | undefined
   hasEnded: boolean = false
   queueMarks = 0
   /** The values of the last response; -1 before the first. */
@@ -116,8 +120,9 @@ export class Subscription implements ChangeListener, Marked {
       this.sentOffset = endOffsetOf(read.chunks.at(-1)!)
       assert(this.sentOffset > offset, 'a push moves on in the log')
       this.isReading = false
+      this.unsent = undefined
     }
-    const chunks = read?.chunks ?? []
+    const chunks = read?.chunks ?? noChunks
     return { id, refusal: undefined, divergingEpoch: undefined, offset, highWatermark, logStartOffset, chunks }
   }
 

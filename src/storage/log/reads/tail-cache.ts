@@ -171,6 +171,9 @@ interface Run {
   end: number
   /** End of the space that is set aside for the run; exclusive. */
   limit: number
+  /** Readers that keep up ask for the newest batch, which is found without a walk. */
+  newestOffset: Offset
+  newestStart: number
 }
 
 /** Bytes of an arena, held until `release`. */
@@ -216,6 +219,8 @@ export class LogTail {
     }
     if (this.#cache.mayGetSharedMemory) copyBytes(batch, 0, batch.length, run.arena.buffer, run.end)
     else run.arena.buffer.set(batch, run.end)
+    run.newestOffset = firstOffset
+    run.newestStart = run.end
     run.end += batch.length
     run.endOffset = endOffset
     return run
@@ -240,7 +245,17 @@ export class LogTail {
     const batches = Math.floor(Math.min(wantedBytes, maxRunBytes) / batchBytes)
     const start = arena.filledBytes
     const limit = arena.allot(batchBytes * Math.max(1, Math.min(batches, maxBatchesPerRun)), this)
-    const run = { firstOffset, endOffset: firstOffset, arena, generation: arena.generation, start, end: start, limit }
+    const run = {
+      firstOffset,
+      endOffset: firstOffset,
+      arena,
+      generation: arena.generation,
+      start,
+      end: start,
+      limit,
+      newestOffset: firstOffset,
+      newestStart: start,
+    }
     this.#runs.push(run)
     return run
   }
@@ -338,8 +353,8 @@ export class LogTail {
     const runs = this.#runs
     let low = 0
     let high = runs.length - 1
-    while (low <= high) {
-      const middle = (low + high) >>> 1
+    // The search begins at the newest run, which most readers want.
+    for (let middle = high; low <= high; middle = (low + high) >>> 1) {
       const run = runs[middle]!
       if (offset < run.firstOffset) high = middle - 1
       else if (offset >= run.endOffset) low = middle + 1
@@ -357,11 +372,13 @@ function wholeBatches(
   maxBytes: number,
   minOneBatch: boolean,
 ): { start: number; end: number } {
-  if (fetchOffset <= run.firstOffset && endOffset >= run.endOffset && run.end - run.start <= maxBytes) return run
+  const wantsNewest = fetchOffset >= run.newestOffset
+  let position = wantsNewest ? run.newestStart : run.start
+  const wantsRest = (wantsNewest || fetchOffset <= run.firstOffset) && endOffset >= run.endOffset
+  if (wantsRest && run.end - position <= maxBytes) return { start: position, end: run.end }
   const { buffer } = run.arena
   let start = -1
   let end = run.start
-  let position = run.start
   const view = new BatchView(buffer)
   while (position < run.end) {
     const { lastOffset, sizeBytes } = view.moveTo(buffer, position)
