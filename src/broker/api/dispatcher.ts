@@ -17,6 +17,7 @@ import {
   ErrorCode,
   encodeResponse,
   type FetchRequest,
+  int16At,
   MalformedRequestError,
   type MessageInput,
   MessageTooLargeError,
@@ -207,31 +208,24 @@ export class Dispatcher implements RequestHandler {
     if (frame.length < 8) return { close: `A request of ${frame.length} bytes has no header` }
     if (session.largeRequestBegun !== undefined)
       return session.largeRequestBegun.then(() => this.#handle(frame, session, steered))
-    const reader = new Reader(frame)
-    reader.maxTextBytes = this.#maxTextBytes
-    let header: RequestHeader = { ...headerStart(frame), clientId: null }
-    const served = this.#served.get(header.apiKey)
-    if (served === undefined) return refusal(withClientId(header, frame), 'This API is not supported')
-    const { min, max } = served.versions
-    if (header.apiVersion < min || header.apiVersion > max) {
-      if (served.api.key !== apis.ApiVersions.key) {
-        return refusal(withClientId(header, frame), `This API version is not supported; expected ${min} to ${max}`)
-      }
-      return { chunks: encodeResponse(apis.ApiVersions.response, 0, header.correlationId, apiVersionsFallback(served)) }
-    }
+    const served = this.#served.get(int16At(frame, 0))
+    if (served === undefined) return refusal(commonHeaderOf(frame), 'This API is not supported')
+    const apiVersion = int16At(frame, 2)
+    if (apiVersion < served.versions.min || apiVersion > served.versions.max) return answerOtherVersion(served, frame)
     const { quotas, coordination, platform } = this.#services
     const startMs = quotas.request.isInUse(coordination.image) ? platform.clock.monotonic() : undefined
+    const reader = new Reader(frame)
+    reader.maxTextBytes = this.#maxTextBytes
+    let header: RequestHeader
     let request: object
     try {
       header = readRequestHeader(reader)
       identify(session, header)
-      if (takesChecksum(served.api.request, header.apiVersion))
-        session.frames.verify(frame, frame.length - reader.remaining)
-      if (session.frames.isInUse) header = { ...header, isChecked: true }
-      request = decodeMessage(served.api.request, header.apiVersion, reader)
+      if (takesChecksum(served.api.request, apiVersion)) session.frames.verify(frame, frame.length - reader.remaining)
+      request = decodeMessage(served.api.request, apiVersion, reader)
       checkLongNames(served.api.key, request, reader)
     } catch (error) {
-      if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
+      if (error instanceof MalformedRequestError) return refusal(commonHeaderOf(frame), messageOf(error))
       throw error
     }
     const heapBytes = heapBytesOf(reader)
@@ -336,6 +330,7 @@ export class Dispatcher implements RequestHandler {
     }
     this.#classify(served.api, request, context)
     const { kind } = connection.loop
+    const isChecked = session.frames.isInUse
     const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
     session.requestMeter.quota = quota
     const done = (reply: Reply<MessageInput<ApiMessage>>, isRefusal = false): Answer => {
@@ -343,7 +338,7 @@ export class Dispatcher implements RequestHandler {
       const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
       let response: Answer
       try {
-        response = encode(served, header, reply, muteMs, this.#maxResponseBytes)
+        response = encode(served, header, reply, isChecked, muteMs, this.#maxResponseBytes)
       } catch (error) {
         if (!(error instanceof MessageTooLargeError)) throw error
         return isRefusal
@@ -449,6 +444,7 @@ function encode(
   served: ServedApi,
   header: RequestHeader,
   reply: Reply<MessageInput<ApiMessage>>,
+  isChecked: boolean,
   muteMs: number,
   maxBytes: number,
 ): Answer {
@@ -456,7 +452,7 @@ function encode(
   if ('close' in reply) return { ...reply, details: detailsOf(header) }
   const { release, isLast } = reply
   const body = muteMs > 0 && !isLast ? { ...reply.body, throttleTimeMs: muteMs } : reply.body
-  const { apiVersion, correlationId, isChecked } = header
+  const { apiVersion, correlationId } = header
   let chunks: Buffer[]
   try {
     chunks = encodeResponse(served.api.response, apiVersion, correlationId, body, isChecked, maxBytes)
@@ -476,19 +472,24 @@ function encode(
 /** Characters of a client id that a log line has: a client could otherwise fill the disk with it. */
 const maxLoggedLength = 200
 
-/** The part of a header that all versions of all APIs share. */
-function headerStart(frame: Buffer): Omit<RequestHeader, 'clientId'> {
-  return { apiKey: frame.readInt16BE(0), apiVersion: frame.readInt16BE(2), correlationId: frame.readInt32BE(4) }
-}
-
-/** The client id has the same place in every version, so the log can name a client whose request is not understood. */
-function withClientId(header: RequestHeader, frame: Buffer): RequestHeader {
+/** The part of a header that all versions of all APIs share. With it the log can name a client whose request is not understood. */
+function commonHeaderOf(frame: Buffer): RequestHeader {
+  const start = { apiKey: frame.readInt16BE(0), apiVersion: frame.readInt16BE(2), correlationId: frame.readInt32BE(4) }
   try {
-    return { ...header, clientId: new Reader(frame.subarray(8)).nullableString() }
+    return { ...start, clientId: new Reader(frame.subarray(8)).nullableString() }
   } catch (error) {
-    if (error instanceof MalformedRequestError) return header
+    if (error instanceof MalformedRequestError) return { ...start, clientId: null }
     throw error
   }
+}
+
+/** Only ApiVersions answers a version that it does not serve, so that the client can choose another. */
+function answerOtherVersion(served: ServedApi, frame: Buffer): Answer {
+  const header = commonHeaderOf(frame)
+  const { min, max } = served.versions
+  return served.api.key === apis.ApiVersions.key
+    ? { chunks: encodeResponse(apis.ApiVersions.response, 0, header.correlationId, apiVersionsFallback(served)) }
+    : refusal(header, `This API version is not supported; expected ${min} to ${max}`)
 }
 
 function refusal(header: RequestHeader, reason: string): CloseAnswer {

@@ -12,7 +12,7 @@ interface ErrorFields {
 export type ErrorCounts = readonly { readonly code: number; readonly count: number }[]
 
 /** By fields and version. */
-const specialTimes = new WeakMap<ApiMessage['fields'], ErrorFields[]>()
+const knownErrorFields = new WeakMap<ApiMessage['fields'], ErrorFields[]>()
 
 /** Counts the requests and error codes of one API, under Kafka's names. */
 export class ApiProbe {
@@ -68,16 +68,19 @@ function visitErrors({ codes, lists }: ErrorFields, body: Fields, visit: (code: 
     for (const { code, count } of body.errorCounts as ErrorCounts) visit(code, count)
     return
   }
-  for (const name of codes) visit((body[name] as number | undefined) ?? ErrorCode.NONE, 1)
-  for (const { name, errorFields } of lists) {
+  // This runs for each element of each response, and iterators would be most of its cost.
+  for (let i = 0; i < codes.length; i++) visit((body[codes[i]!] as number | undefined) ?? ErrorCode.NONE, 1)
+  for (let i = 0; i < lists.length; i++) {
+    const { name, errorFields } = lists[i]!
     const elements = body[name]
-    if (Array.isArray(elements)) for (const element of elements) visitErrors(errorFields, element, visit)
+    if (!Array.isArray(elements)) continue
+    for (let at = 0; at < elements.length; at++) visitErrors(errorFields, elements[at], visit)
   }
 }
 
 function errorFieldsIn(fields: ApiMessage['fields'], version: number): ErrorFields {
-  if (!specialTimes.has(fields)) specialTimes.set(fields, [])
-  const byVersion = specialTimes.get(fields)!
+  if (!knownErrorFields.has(fields)) knownErrorFields.set(fields, [])
+  const byVersion = knownErrorFields.get(fields)!
   byVersion[version] ??= findErrorFields(fields, version)
   return byVersion[version]
 }

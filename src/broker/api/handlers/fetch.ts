@@ -81,7 +81,7 @@ type RequestedPartition = FetchRequest['topics'][number]['partitions'][number]
 
 /** Answers for every requested partition, in order. With `wantsSession`, also stores them in a session. */
 async function answerFull(request: FetchRequest, context: DataContext, wantsSession: boolean): Promise<Reply<Body>> {
-  const { services, apiVersion } = context
+  const { services } = context
   const { image } = services.coordination
   const topics = withoutRepeats(request.topics, usesTopicIds(context))
   const known: FetchPartition[] = []
@@ -118,9 +118,7 @@ async function answerFull(request: FetchRequest, context: DataContext, wantsSess
     return { topic, topicId, partitions: each }
   })
   const sessionId = wantsSession ? createSession(topics, context, names, deniedTopics, answered.partitions) : noSession
-  const nodeEndpoints = apiVersion >= 16 ? { nodeEndpoints: answers.nodeEndpoints } : {}
-  const body = { errorCode: ErrorCode.NONE, sessionId, responses, ...nodeEndpoints }
-  return { body, release: () => answered.release() }
+  return { body: answers.body(sessionId, responses), release: () => answered.release() }
 }
 
 /**
@@ -248,7 +246,8 @@ async function answerIncremental(
   let last: TopicAnswer | undefined
   let lastName = ''
   let next = 0
-  const told = asked === readable ? partitions : [...new Set([...asked, ...partitions])].sort(byTurn)
+  // `asked` has the readable partitions and those that have joined. The others get an error.
+  const told = readable === partitions ? asked : [...new Set([...asked, ...partitions])].sort(byTurn)
   for (const each of told) {
     const isFound = isKnown(each)
     const unread = isFound || mayRead === never ? denied : unknownTopicId
@@ -263,9 +262,7 @@ async function answerIncremental(
     }
     last.partitions.push(answers.of(isFound ? topic : undefined, partition, fetched, readReplica))
   }
-  const nodeEndpoints = context.apiVersion >= 16 ? { nodeEndpoints: answers.nodeEndpoints } : {}
-  const body = { errorCode: ErrorCode.NONE, sessionId: session.id, responses, ...nodeEndpoints }
-  return { body, release }
+  return { body: answers.body(session.id, responses), release }
 }
 
 const always = () => true
@@ -333,8 +330,9 @@ function readRequest(
   changes?: FetchChanges,
 ) {
   const { services, connection, session, apiVersion } = context
+  const follower = followerOf(request, apiVersion, session.isCurrentBroker)
   // A consumer that takes the first record at once gets the same records with a shorter wait.
-  const mayEndEarly = request.minBytes <= 1 && replicaOf(request, apiVersion) < 0
+  const mayEndEarly = request.minBytes <= 1 && follower === undefined
   const limitMs = mayEndEarly ? services.config.values.fetchIdleWaitMaxMs : Number.POSITIVE_INFINITY
   if (session.fetchAnsweredMs !== undefined) {
     const turnaroundMs = services.platform.clock.monotonic() - session.fetchAnsweredMs
@@ -351,7 +349,8 @@ function readRequest(
     nextTurn: () => connection.loop.nextTurn(),
     payer: connection.loop,
     isolation: isReadCommitted(request) ? 'read-committed' : 'read-uncommitted',
-    ...readerOf(request, apiVersion, session.isCurrentBroker),
+    follower,
+    anyReplica: follower === undefined && apiVersion >= 11,
     hasSeveralPartitions: partitions.length > 1 || changes !== undefined,
     partitions,
     changes,
@@ -359,14 +358,12 @@ function readRequest(
   } as const
 }
 
-/** A follower, told by its broker id, or a consumer; from version 11 on that one may read from any replica. */
-function readerOf(request: FetchRequest, apiVersion: number, followsLogStart = false) {
-  const { replicaState } = request
+/** Undefined for a consumer. */
+function followerOf(request: FetchRequest, apiVersion: number, followsLogStart = false) {
   const replica = replicaOf(request, apiVersion)
-  if (replica < 0) return { anyReplica: apiVersion >= 11 }
-  const brokerEpoch = apiVersion >= 15 ? replicaState.replicaEpoch : -1
-  const follower = { replica: replica as BrokerId, brokerEpoch: brokerEpoch as BrokerEpoch | -1 }
-  return { follower: followsLogStart ? { ...follower, followsLogStart } : follower }
+  if (replica < 0) return undefined
+  const brokerEpoch = apiVersion >= 15 ? request.replicaState.replicaEpoch : -1
+  return { replica: replica as BrokerId, brokerEpoch: brokerEpoch as BrokerEpoch | -1, followsLogStart }
 }
 
 /** The broker that fetches; negative: a consumer. */
@@ -417,7 +414,7 @@ class PartitionAnswers {
 
   constructor(request: FetchRequest, context: DataContext) {
     this.#apiVersion = context.apiVersion
-    this.#isOfConsumer = !('follower' in readerOf(request, context.apiVersion))
+    this.#isOfConsumer = replicaOf(request, context.apiVersion) < 0
     this.#isCutOff = context.session.steering?.isCutOff === true
     this.#traffic = context.services.traffic
     this.#hints = new LeaderHints(context)
@@ -425,8 +422,10 @@ class PartitionAnswers {
   }
 
   /** Followers get no endpoints, since they already know them. */
-  get nodeEndpoints() {
-    return this.#isOfConsumer ? this.#hints.nodeEndpoints : []
+  body(sessionId: number, responses: Body['responses']): Body {
+    const errorCode = ErrorCode.NONE
+    if (this.#apiVersion < 16) return { errorCode, sessionId, responses }
+    return { errorCode, sessionId, responses, nodeEndpoints: this.#isOfConsumer ? this.#hints.nodeEndpoints : [] }
   }
 
   /** `topic` undefined: no topic has the id that was asked for. `readReplica`: where to read instead, which is told without records. */

@@ -41,7 +41,8 @@ export function controllerIdOf(endpoints: readonly NodeEndpoint[], context: Requ
 /** Collects the current leaders for an answer that redirects a client (KIP-951). */
 export class LeaderHints {
   readonly #context: DataContext
-  readonly #endpoints = new Map<BrokerId, NodeEndpoint>()
+  /** Undefined in the usual answer, which redirects nobody. */
+  #endpoints: Map<BrokerId, NodeEndpoint> | undefined
 
   constructor(context: DataContext) {
     this.#context = context
@@ -54,12 +55,12 @@ export class LeaderHints {
     if (found === undefined) return undefined
     const broker = cluster.broker(found.leader)
     const endpoint = broker === undefined ? undefined : endpointOf(broker, this.#context)
-    if (endpoint !== undefined) this.#endpoints.set(found.leader, endpoint)
+    if (endpoint !== undefined) this.#endpoints = (this.#endpoints ?? new Map()).set(found.leader, endpoint)
     return { leaderId: found.leader, leaderEpoch: found.leaderEpoch }
   }
 
   /** The distinct endpoints of the leaders that were looked up. */
   get nodeEndpoints(): readonly NodeEndpoint[] {
-    return [...this.#endpoints.values()]
+    return this.#endpoints === undefined ? [] : [...this.#endpoints.values()]
   }
 }

@@ -371,7 +371,8 @@ export class PushReceiver {
   async #whenStored(appended: readonly FollowedReplica[]): Promise<void> {
     // Records of later responses must not delay this one. The logs of a directory are stored together.
     const endOffsets = appended.map(({ partition }) => partition.log.logEndOffset)
-    for (const [index, replica] of appended.entries()) {
+    for (let index = 0; index < appended.length; index++) {
+      const replica = appended[index]!
       const { log } = replica.partition
       try {
         if (log.storedOffset < endOffsets[index]!) await log.whenStored(endOffsets[index])

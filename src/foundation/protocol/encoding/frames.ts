@@ -21,8 +21,6 @@ export interface RequestHeader {
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** The connection's frames have checksums. The reader of the frame sets it. */
-  readonly isChecked?: boolean
 }
 
 /**

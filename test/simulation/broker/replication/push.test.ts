@@ -58,7 +58,7 @@ test.each([
   { windows: [0, 4, 4], threads: [1, 1, 1], pushed: [], fetching: [2, 3] },
 ])('a follower gets records pushed only if both ends allow it (windows $windows, threads $threads)', async (each) => {
   const [pushed, fetching] = [new Set<number>(), new Set<number>()]
-  const noteFetch = <Request extends { follower?: { replica: number } }>(
+  const noteFetch = <Request extends { follower?: { replica: number } | undefined }>(
     call: (r: Request) => unknown,
     [r]: [Request],
   ) => fetching.add(r.follower!.replica) && call(r)
