@@ -22,7 +22,7 @@ interface CheckedResponse {
 const uncoveredBytes = 17
 const lengthEnd = 12
 
-const scratchBytes = 4096
+const scratchBytes = 1024
 const scratch = new Uint8Array(scratchBytes)
 const scratchView = new DataView(scratch.buffer)
 let filledBytes = 0

@@ -1,6 +1,13 @@
 import { assert } from '../../base/index.ts'
 import { UnsupportedFieldError } from '../faults.ts'
-import { type FixedField, fixedFieldHelpers, fixedTypes, readRunSource, writeRunSource } from './fixed-fields.ts'
+import {
+  type FixedField,
+  type FixedType,
+  fixedFieldHelpers,
+  fixedTypes,
+  readRunSource,
+  writeRunSource,
+} from './fixed-fields.ts'
 import { cutToFit } from './long-strings.ts'
 import type { Reader } from './reader.ts'
 import type { Field, Fields } from './schema.ts'
@@ -46,6 +53,17 @@ export function compileCodec(name: string, fields: Fields, version: number, flex
   return new Function(...Object.keys(helpers), source.text())(...Object.values(helpers)) as Codec
 }
 
+/** The source for writing a tagged field. */
+interface TaggedField {
+  readonly tag: number
+  /** Undefined if the size varies. */
+  readonly type: FixedType | undefined
+  /** The variable that has the value. */
+  readonly value: string
+  readonly differs: string
+  readonly write: string
+}
+
 /**
  * Writes the JavaScript that reads and writes one version of one message, with a function for each structure. A field that
  * this version lacks is not read, and so no request pays for tests of its version.
@@ -76,13 +94,13 @@ class CodecSource {
     const run: FixedField[] = []
     for (const [name, field] of Object.entries(fields)) {
       if (!this.#has(field)) {
-        results.push(`${name}: ${defaultSource(field)}`)
+        results.push(`${name}: ${this.#defaultOf(field)}`)
         continue
       }
       results.push(`${name}: $${name}`)
       const type = fixedTypes[field.kind]
       if (field.tag !== undefined) {
-        lines.push(`let $${name} = ${defaultSource(field)}`)
+        lines.push(`let $${name} = ${this.#defaultOf(field)}`)
         tagged.push(`case ${field.tag}: $${name} = ${this.#readSource(`${path}$${name}`, field)}; break`)
       } else if (type !== undefined) run.push({ type, value: `$${name}` })
       else lines.push(this.#endReadRun(run), `const $${name} = ${this.#readSource(`${path}$${name}`, field)}`)
@@ -106,17 +124,26 @@ class CodecSource {
   /** Returns the source that reads the fields of `run`, and empties it. */
   #endReadRun(run: FixedField[]): string {
     if (run.length === 0) return ''
-    const sizes = `run${this.#functions.length}`
-    this.#functions.push(`const ${sizes} = [${run.map(({ type }) => type.bytes).join(', ')}]`)
+    const sizes = this.#constant(`[${run.map(({ type }) => type.bytes).join(', ')}]`)
     return readRunSource(run.splice(0), sizes)
+  }
+
+  /** Messages are read-only, so all share one object for a struct that is left out. */
+  #defaultOf(field: Field): string {
+    return field.kind === 'struct' ? this.#constant(defaultSource(field)) : defaultSource(field)
+  }
+
+  /** Declares a constant outside the functions, and returns its name. */
+  #constant(value: string): string {
+    const name = `constant${this.#functions.length}`
+    this.#functions.push(`const ${name} = ${value}`)
+    return name
   }
 
   addWriter(path: string, fields: Fields): void {
     const lines: string[] = []
-    const tagged: { readonly tag: number; readonly name: string; readonly write: string; readonly differs: string }[] =
-      []
+    const tagged: TaggedField[] = []
     const run: FixedField[] = []
-    const endRun = () => (run.length === 0 ? '' : writeRunSource(run.splice(0)))
     for (const [name, field] of Object.entries(fields)) {
       const label = JSON.stringify(`${this.#name}${path.replaceAll('$', '.')}.${name}`)
       if (!this.#has(field)) {
@@ -126,30 +153,18 @@ class CodecSource {
         }
         continue
       }
-      lines.push(`const { ${name}: $${name} = ${defaultSource(field)} } = v`)
+      lines.push(`const { ${name}: $${name} = ${this.#defaultOf(field)} } = v`)
       const mayBeNull = inRange(field.nullable, this.#version)
       if (field.nullable !== undefined && !mayBeNull) lines.push(`if ($${name} === null) unsupported(${label})`)
       const write = this.#writeSource(`${path}$${name}`, field, `$${name}`)
       const type = fixedTypes[field.kind]
       if (field.tag !== undefined) {
         const differs = this.#differsSource(`${path}$${name}`, field, `$${name}`)
-        tagged.push({ tag: field.tag, name, write, differs })
+        tagged.push({ tag: field.tag, type, value: `$${name}`, differs, write })
       } else if (type !== undefined) run.push({ type, value: `$${name}` })
-      else lines.push(endRun(), write)
+      else lines.push(writeRunSource(run.splice(0)), write)
     }
-    if (this.#flexible) {
-      tagged.sort((a, b) => a.tag - b.tag)
-      for (const { name, differs } of tagged) lines.push(`const has$${name} = ${differs}`)
-      assert(tagged.length < 0x80, 'the varint that counts the tags is one byte')
-      run.push({
-        type: fixedTypes.int8!,
-        value: `(${tagged.map(({ name }) => `(has$${name} ? 1 : 0)`).join(' + ') || 0})`,
-      })
-    }
-    lines.push(endRun())
-    for (const { tag, name, write } of this.#flexible ? tagged : []) {
-      lines.push(`if (has$${name}) { const at = w.beginTag(${tag}); ${write}; w.endTag(at) }`)
-    }
+    lines.push(this.#flexible ? writeTagsSource(run, tagged) : writeRunSource(run))
     this.#functions.push(`function write${path}(w, v) {\n${lines.join(';\n')}\n}`)
   }
 
@@ -288,6 +303,28 @@ class CodecSource {
         return fixedTypes[field.kind]!.bytes
     }
   }
+}
+
+/** The end of a struct in a flexible version: its last run, the number of tagged fields that are set, and those fields. */
+function writeTagsSource(run: readonly FixedField[], tagged: readonly TaggedField[]): string {
+  const sorted = tagged.toSorted((a, b) => a.tag - b.tag)
+  assert(sorted.length < 0x80, 'the varint that counts the tags is one byte')
+  const count = sorted.map(({ value }) => `(has${value} ? 1 : 0)`).join(' + ') || 0
+  return [
+    ...sorted.map(({ value, differs }) => `const has${value} = ${differs}`),
+    writeRunSource([...run, byteOf(`(${count})`)]),
+    ...sorted.map((field) => `if (has${field.value}) { ${writeTaggedSource(field)} }`),
+  ].join('\n')
+}
+
+/** The tag, the size of the value, and the value. They are one run if the size is fixed and the tag's varint is one byte. */
+function writeTaggedSource({ tag, type, value, write }: TaggedField): string {
+  if (type === undefined || tag >= 0x80) return `const at = w.beginTag(${tag}); ${write}; w.endTag(at)`
+  return writeRunSource([byteOf(tag), byteOf(type.bytes), { type, value }])
+}
+
+function byteOf(value: string | number): FixedField {
+  return { type: fixedTypes.int8!, value: `${value}` }
 }
 
 function elementOf(field: Field): Field {

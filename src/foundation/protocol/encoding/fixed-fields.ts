@@ -2,7 +2,7 @@
  * Source code for the fields whose size is known in advance. Most of a message is runs of those, so a run has one bounds
  * check, and its fields lie at constant distances. For a partition's index and error code a reader gets:
  *
- *     at = r.takeRun(6, run0)
+ *     at = r.takeRun(6, sizes)
  *     const $index = view.getInt32(at)
  *     const $errorCode = view.getInt16(at + 4)
  */
@@ -65,6 +65,7 @@ export function readRunSource(run: readonly FixedField[], sizes: string): string
 }
 
 export function writeRunSource(run: readonly FixedField[]): string {
+  if (run.length === 0) return ''
   const { bytes, lines } = laidOut(run, ({ type, value }, at) => type.write(at, value))
   return `{ const at = w.room(${bytes}), view = w.view\n${lines} }`
 }

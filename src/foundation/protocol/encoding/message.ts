@@ -20,7 +20,7 @@ export class Message<F extends Fields = Fields> {
   readonly name: string
   readonly versions: VersionRange
   readonly fields: F
-  readonly #flexible: VersionRange | undefined
+  readonly #firstFlexible: number
   /** By version; compiled when first used. */
   readonly #codecs: (Codec | undefined)[] = []
 
@@ -28,11 +28,11 @@ export class Message<F extends Fields = Fields> {
     this.name = declaration.name
     this.versions = versionRange(declaration.versions)
     this.fields = declaration.fields
-    this.#flexible = declaration.flexible === undefined ? undefined : versionRange(declaration.flexible)
+    this.#firstFlexible = declaration.flexible === undefined ? 2 ** 15 : versionRange(declaration.flexible).min
   }
 
   isFlexible(version: number): boolean {
-    return inRange(this.#flexible, version)
+    return version >= this.#firstFlexible
   }
 
   /** `version` must be in `versions`. Callers validate a peer's version first. */

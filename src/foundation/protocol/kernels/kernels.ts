@@ -44,6 +44,9 @@ declare const WebAssembly: {
   Instance: new (module: object) => { exports: Exports }
 }
 
+/** Up to this size, copying all of a buffer costs less than making a view of its part. */
+const maxWholeCopyBytes = 1024
+
 /** Null if the module cannot run here. */
 let loaded: Kernels | null | undefined
 let fault: string | undefined
@@ -72,10 +75,13 @@ export function withoutKernels<T>(work: () => T): T {
 
 /** Copies the bytes from `start` to `end`, at most `inputBytes`, to `inputAt`. */
 export function copyInput({ memory, inputAt }: Kernels, bytes: Uint8Array, start: number, end: number): void {
-  memory.set(
-    end - start === bytes.length ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start),
-    inputAt,
-  )
+  const { length } = bytes
+  if (end - start < length && length > maxWholeCopyBytes) {
+    memory.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), inputAt)
+    return
+  }
+  memory.set(bytes, inputAt)
+  if (start > 0) memory.copyWithin(inputAt, inputAt + start, inputAt + end)
 }
 
 function instantiate(): Kernels | null {
