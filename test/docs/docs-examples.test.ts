@@ -135,7 +135,7 @@ test('the example tests pass', async () => {
   for (const name of names) {
     await writeFile(join(folder.path, name), readmeExample(`file=${name}`, broker.bootstrapServers))
   }
-  await runVitest(folder.path, names, 9)
+  await runVitest(folder.path, names, 10)
 })
 
 test('the example of a broker for a whole run passes', { tags: 'long' }, async () => {
