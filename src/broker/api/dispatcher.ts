@@ -338,7 +338,7 @@ export class Dispatcher implements RequestHandler {
       const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
       let response: Answer
       try {
-        response = encode(served, header, reply, isChecked, muteMs, this.#maxResponseBytes)
+        response = encode(served, header, reply, { isChecked, muteMs, maxBytes: this.#maxResponseBytes })
       } catch (error) {
         if (!(error instanceof MessageTooLargeError)) throw error
         return isRefusal
@@ -444,9 +444,7 @@ function encode(
   served: ServedApi,
   header: RequestHeader,
   reply: Reply<MessageInput<ApiMessage>>,
-  isChecked: boolean,
-  muteMs: number,
-  maxBytes: number,
+  { isChecked, muteMs, maxBytes }: { isChecked: boolean; muteMs: number; maxBytes: number },
 ): Answer {
   if (reply === 'none') return muteMs > 0 ? { chunks: [], muteMs } : reply
   if ('close' in reply) return { ...reply, details: detailsOf(header) }

@@ -247,7 +247,7 @@ async function answerIncremental(
   let lastName = ''
   let next = 0
   // `asked` has the readable partitions and those that have joined. The others get an error.
-  const told = readable === partitions ? asked : [...new Set([...asked, ...partitions])].sort(byTurn)
+  const told = readable.length === partitions.length ? asked : [...new Set([...asked, ...partitions])].sort(byTurn)
   for (const each of told) {
     const isFound = isKnown(each)
     const unread = isFound || mayRead === never ? denied : unknownTopicId
@@ -421,10 +421,10 @@ class PartitionAnswers {
     this.#abortedTransactions = isReadCommitted(request) ? [] : null
   }
 
-  /** Followers get no endpoints, since they already know them. */
   body(sessionId: number, responses: Body['responses']): Body {
     const errorCode = ErrorCode.NONE
     if (this.#apiVersion < 16) return { errorCode, sessionId, responses }
+    // Followers get no endpoints, since they already know them.
     return { errorCode, sessionId, responses, nodeEndpoints: this.#isOfConsumer ? this.#hints.nodeEndpoints : [] }
   }
 

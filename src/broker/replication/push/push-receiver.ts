@@ -371,8 +371,7 @@ export class PushReceiver {
   async #whenStored(appended: readonly FollowedReplica[]): Promise<void> {
     // Records of later responses must not delay this one. The logs of a directory are stored together.
     const endOffsets = appended.map(({ partition }) => partition.log.logEndOffset)
-    for (let index = 0; index < appended.length; index++) {
-      const replica = appended[index]!
+    for (const [index, replica] of appended.entries()) {
       const { log } = replica.partition
       try {
         if (log.storedOffset < endOffsets[index]!) await log.whenStored(endOffsets[index])

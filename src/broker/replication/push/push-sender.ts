@@ -446,12 +446,19 @@ export class PushSender implements PushStream, Subscriber {
     const result = await read.catch((error: unknown) => subscription.partition.refusalOf(error))
     this.#inSyncReadCount -= inSyncCount
     this.#usedBytes -= maxBytes
-    if (!this.#check(subscription)) {
-      if ('release' in result) result.release()
-    } else if ('reason' in result) this.#end(subscription, result.reason)
-    else this.#onRead(subscription, result)
+    this.#onDiskRead(subscription, result)
     this.#hasFinishedDiskRead = true
     this.#planTurn()
+  }
+
+  #onDiskRead(subscription: Subscription, result: ReadResult | OffsetOutOfRange | ReplicaRefused): void {
+    // The leader may have changed during the read.
+    if (!this.#check(subscription)) {
+      if ('release' in result) result.release()
+      return
+    }
+    if ('reason' in result) this.#end(subscription, result.reason)
+    else this.#onRead(subscription, result)
   }
 
   /** Call `#check` first. */
@@ -488,6 +495,7 @@ export class PushSender implements PushStream, Subscriber {
     const reads: ReadResult[] = []
     const nowMs = this.#options.platform.clock.monotonic()
     let catchUpBytes = 0
+    // A read that has to wait for the next response goes to the back of the queue.
     for (let leftCount = this.#unsent.size; leftCount > 0; leftCount--) {
       const subscription = this.#unsent.take()!
       if (!this.#check(subscription)) continue
@@ -503,6 +511,7 @@ export class PushSender implements PushStream, Subscriber {
         }
         catchUpBytes += read.sizeBytes
       }
+      subscription.unsent = undefined
       partitions.push(subscription.send(read))
       reads.push(read)
       this.#sentBytes += read.sizeBytes

@@ -34,7 +34,7 @@ export class Subscription implements ChangeListener, Marked {
   maxReadOffset: Offset
   /** A read from `sentOffset` is under way, or waits for a response. */
   isReading: boolean = false
-  /** The finished read that waits for a response. */
+  /** The finished read that waits for a response. The subscriber sets and clears it. */
   unsent: ReadResult | undefined
   hasEnded: boolean = false
   queueMarks = 0
@@ -120,7 +120,6 @@ export class Subscription implements ChangeListener, Marked {
       this.sentOffset = endOffsetOf(read.chunks.at(-1)!)
       assert(this.sentOffset > offset, 'a push moves on in the log')
       this.isReading = false
-      this.unsent = undefined
     }
     const chunks = read?.chunks ?? noChunks
     return { id, refusal: undefined, divergingEpoch: undefined, offset, highWatermark, logStartOffset, chunks }

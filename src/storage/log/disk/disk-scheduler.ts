@@ -129,7 +129,7 @@ export class DiskScheduler implements LogDisk {
     const durationMs = nowMs - startedMs
     // A piece that began later and still runs was behind the commit in the disk's queue.
     const isAlone = tally.total('endedPieces') === endedPieces
-    tally.addCommit(durationMs, sizeBytes, target === 'journal', isAlone)
+    tally.addCommit(durationMs, sizeBytes, target, isAlone)
     probe.committedBytes.value += sizeBytes
     const reading = platform.files.isVolatile ? undefined : this.#meter.onCommit(nowMs, durationMs, isAlone)
     if (reading !== undefined) this.route.follow(reading)

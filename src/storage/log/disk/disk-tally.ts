@@ -57,12 +57,12 @@ export class DiskTally {
   }
 
   /** Counts a commit that has ended. */
-  addCommit(durationMs: number, sizeBytes: number, isJournal: boolean, isAlone: boolean): void {
+  addCommit(durationMs: number, sizeBytes: number, target: 'journal' | 'segment', isAlone: boolean): void {
     const rows = this.#rows
     const at = this.#ownRowAt
     rows[at + columns.commitMs]! += durationMs
     rows[at + columns.commitBytes]! += sizeBytes
-    if (isJournal) rows[at + columns.journalBytes]! += sizeBytes
+    if (target === 'journal') rows[at + columns.journalBytes]! += sizeBytes
     rows[at + columns.diskBytes]! += sizeBytes
     rows[at + columns.endedCommits]!++
     if (!isAlone) return
