@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util'
 import { type JobName, jobNames, jobOf } from '../test/support/long-run/jobs.ts'
 import { type LongRunOptions, readResults, runLong } from '../test/support/long-run/run.ts'
 import { sourcesHash } from '../test/support/long-run/sources.ts'
-import { checkSteps, explorations, requiredSteps, searchSteps } from '../test/support/long-run/steps.ts'
+import { checkSteps, explorations, requiredSteps, searchSteps, sweepSteps } from '../test/support/long-run/steps.ts'
 
 const usage = `npm run test:long -- --check [JOB...] [--resume]
 npm run test:long -- --status
@@ -15,7 +15,7 @@ Runs the tests that the gate leaves out. scripts/install-peers.sh --long install
 
   --check          runs the named jobs, or all, with fixed seeds. A release needs this to pass
   --status         shows which jobs of the check have passed on the present sources and tests
-  --search         tries new seeds until the time is up
+  --search         searches for planted bugs and costly inputs, and then tries new seeds until the time is up
   (neither)        runs every test once and then searches, all with new seeds
 
   --minutes N      starts no step after this time (default 60, or no limit with --check or --once)
@@ -66,7 +66,7 @@ function run(): ReturnType<typeof runLong> {
 }
 
 function plan(): Pick<LongRunOptions, 'required' | 'explorations' | 'seed' | 'stateFile'> {
-  if (search) return { required: [], explorations: searchSteps(), stateFile: 'search.json' }
+  if (search) return { required: sweepSteps(), explorations: searchSteps(), stateFile: 'search.json' }
   if (!check) return { required: requiredSteps(), explorations: explorations(), stateFile: 'state.json' }
   const required = checkSteps().filter((step) => names.length === 0 || names.includes(jobOf(step)))
   return { required, explorations: [], seed: 1, stateFile: checkFile }

@@ -20,8 +20,6 @@ jobs:
       matrix:
         job: # those of test/support/long-run/jobs.ts
           - simulate
-          - planted-bugs-of-nodes
-          - planted-bugs
           - simulation
           - upstream
           - floods

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createVitest } from 'vitest/node'
 import { filesThatLoad, longTag } from '../support/long-run/imports.ts'
 import { jobNames, jobOf } from '../support/long-run/jobs.ts'
-import { checkSteps, requiredSteps } from '../support/long-run/steps.ts'
+import { checkSteps, requiredSteps, sweepSteps } from '../support/long-run/steps.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 test('the long run finds the same tagged files as vitest, also where an imported suite has the tag', async () => {
@@ -43,4 +43,10 @@ test('every job of the check has steps, and no step has a limit of time that wou
   expect(new Set(steps.map(jobOf))).toEqual(new Set(jobNames))
   expect(new Set(steps.map(({ name }) => name)).size).toBe(steps.length)
   expect(steps.flatMap((step) => step.command(1))).not.toContain('--seconds')
+})
+
+test('each long test is either in the check or in the search', () => {
+  const names = [...checkSteps(), ...sweepSteps()].map(({ name }) => name)
+  expect(new Set(names).size).toBe(names.length)
+  expect(names).toEqual(expect.arrayContaining(requiredSteps().map(({ name }) => name)))
 })

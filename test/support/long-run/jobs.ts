@@ -4,8 +4,6 @@ import type { Step } from './run.ts'
 /** A step belongs to the first job whose pattern matches its name. The last takes the rest, so that no step is left out. */
 const patterns = {
   simulate: /^simulate /,
-  'planted-bugs-of-nodes': /\/planted-bugs\/(?:cluster|node|storage)-bugs\./,
-  'planted-bugs': /\/planted-bugs\//,
   simulation: /^test\/simulation\//,
   upstream: /^test\/upstream\//,
   floods: /\/floods\.|\/limits\//,

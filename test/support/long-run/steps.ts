@@ -37,6 +37,13 @@ const threadedFiles = testFilesMatching([
 const slowestFile =
   /\/(?:floods|windows|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|deploy|comparison-guide)\.|\/upstream\//
 
+/**
+ * These search for something, so they run at night and don't stop a release. The planted bugs ask whether the seeds would still
+ * find a fault, which says nothing about the product. The costly inputs are thousands of generated ones, and the gate has each
+ * that ever found a fault. The benchmark of a cloud's disks judges figures.
+ */
+const sweepFile = /\/planted-bugs\/|\/limits\/(?:fixes|requests|http|batches-in-\w+)\.long\.|\/bench-cloud\.long\./
+
 /** The tests that the gate leaves out. */
 export function requiredSteps(): Step[] {
   const whole = new Set([...longFiles, ...seededFiles])
@@ -54,16 +61,23 @@ export function explorations(): Step[] {
   return [...simulations(`--seeds 1000000 --seconds ${simulateSeconds}`), ...series()]
 }
 
-/** Every long test, and the first seeds of every simulation. */
+/** The long tests of known cases, and the first seeds of every simulation. */
 export function checkSteps(): Step[] {
   const found = foundSeeds.map((flags) => simulateStep(flags, () => '--seeds 1'))
-  return [...requiredSteps(), ...simulations(`--seeds ${simulateSeeds}`), ...found, ...series()]
+  const known = requiredSteps().filter(({ name }) => !sweepFile.test(name))
+  return [...known, ...simulations(`--seeds ${simulateSeeds}`), ...found, ...series()]
 }
 
-/** Every step whose result depends on its seed. */
+/** The steps that the search runs once. */
+export function sweepSteps(): Step[] {
+  return requiredSteps().filter(({ name }) => sweepFile.test(name))
+}
+
+/** Every other step whose result depends on its seed. */
 export function searchSteps(): Step[] {
   const hasSeeds = (path: string) => seededFiles.includes(path) || fastCheckFiles.includes(path)
-  return [...explorations(), ...longFiles.filter(hasSeeds).map((path) => testStep(path, [path]))]
+  const seeded = longFiles.filter((path) => hasSeeds(path) && !sweepFile.test(path))
+  return [...explorations(), ...seeded.map((path) => testStep(path, [path]))]
 }
 
 function simulations(length: string): Step[] {
