@@ -12,7 +12,7 @@ import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promiseHooks } from 'node:v8'
-import { countedMessages, warmUpMessages } from './sizes.ts'
+import { countedMessages, warmUpMessagesOf } from './sizes.ts'
 
 const [checkout = '', callers, mode] = process.argv.slice(2)
 const load = (path: string) => import(pathToFileURL(join(checkout, path)).href)
@@ -40,7 +40,7 @@ const read = (record: { json(): { sequence: number } }) => {
 }
 await simulation.run(kafka.consume({ group: 'readers', topics: 'orders', from: 'earliest' }, read))
 
-await send(warmUpMessages)
+await send(warmUpMessagesOf(Number(callers)))
 globalThis.gc?.()
 if (mode === 'instructions') await countInstructions()
 else console.log(JSON.stringify(await countAllocations()))
