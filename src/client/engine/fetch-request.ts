@@ -58,7 +58,7 @@ export async function fetchRaw(
   if (session?.onResponse(step!, response) === false) return await fetchRaw(connection, positions, options, session)
   if (response.errorCode !== 0) throw refusalOfRead('Fetch', response.errorCode)
   const namesById = new Map<Uuid | undefined, string>()
-  positions.forEach(({ topic, topicId }) => void namesById.set(topicId, topic))
+  for (const { topic, topicId } of positions) namesById.set(topicId, topic)
   const fetched = new Map<string, RawPartition>()
   for (const { topic: name, topicId, partitions } of response.responses) {
     const topic = byId ? namesById.get(topicId) : name

@@ -45,14 +45,15 @@ export class FetchSession {
   next(positions: readonly RawPosition[], shape: string): SessionStep {
     const known = this.#known
     let isFull = this.#epoch === 0 || shape !== this.#knownShape
-    const changed = positions.filter((position) => {
+    const changed: RawPosition[] = []
+    for (const position of positions) {
       const name = nameOf(position)
       const before = known.get(name)
       if (before !== undefined && before.topicId !== position.topicId) isFull = true
-      else if (before !== undefined && isSame(before, position) && !this.#failed.has(name)) return false
+      if (before === undefined || !isSame(before, position) || this.#failed.has(name)) changed.push(position)
+      // An unchanged position is replaced too, because the old object may keep a caller's unread batches alive.
       known.set(name, position)
-      return true
-    })
+    }
     const forgotten = known.size > positions.length ? this.#forgetAllBut(positions) : []
     const sessionEpoch = isFull ? 0 : this.#epoch
     this.#knownShape = shape

@@ -88,7 +88,7 @@ export function* batchesOf(
   topicPartition: TopicPartition,
   aborted: AbortedTransactions,
 ): Generator<FetchedBatch> {
-  const isAborted = aborted === null || aborted.length === 0 ? undefined : abortFinder(aborted)
+  const belongsToAborted = aborted === null || aborted.length === 0 ? undefined : abortFinder(aborted)
   const checkAt = batchChecker(bytes)
   let position = 0
   while (bytes.length - position >= batchPrefixBytes) {
@@ -96,7 +96,9 @@ export function* batchesOf(
     if (check === 'truncated') break
     if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(topicPartition)} is damaged (${check})`)
     const batch = new BatchView(bytes, position)
-    yield { batch, isVisible: isAborted?.(batch) !== true && !batch.isControl }
+    // This call must come before the test for a marker, because a marker ends its producer's aborted transaction.
+    const isAborted = belongsToAborted?.(batch) ?? false
+    yield { batch, isVisible: !isAborted && !batch.isControl }
     position += batch.sizeBytes
   }
 }

@@ -12,6 +12,14 @@ import { PassingRefusal, refusalOfRead } from '../passing-refusal.ts'
 import { type Feed, LostPositionError, type Position, positionAt } from './feed.ts'
 import { judgePosition } from './position-verdict.ts'
 
+interface RequestPlan {
+  readonly feeds: readonly Feed[]
+  /** The long poll. */
+  readonly waitMs: number
+  /** True for a ListOffsets request, false for a Fetch. */
+  readonly resolvesStarts: boolean
+}
+
 export interface LeaderLinkOptions {
   readonly cluster: Cluster
   /** Uses the cluster's connection. A long poll then delays the cluster's other requests to that broker. */
@@ -70,34 +78,35 @@ export class LeaderLink {
   async #run(): Promise<void> {
     const { cluster, isFollowerOf } = this.#options
     while (!this.#isClosed) {
-      const { feeds, waitMs } = this.#plan()
+      const plan = this.#plan()
+      const { feeds, waitMs } = plan
       if (feeds.length === 0) {
         await this.#alarm.sleep(maxTimerMs)
         continue
       }
       const role = { partitions: feeds.filter((feed) => !isFollowerOf(feed)) }
       try {
-        await cluster.unlessReplaced(this.#nodeId, role, this.#ask(feeds, waitMs), waitMs)
+        await cluster.unlessReplaced(this.#nodeId, role, this.#ask(plan), waitMs)
       } catch (error) {
         this.#onFailure(feeds, error)
       }
     }
   }
 
-  /** The feeds of the next request, and its long poll. Feeds whose start is a time go first, in a request of their own. */
-  #plan(): { readonly feeds: readonly Feed[]; readonly waitMs: number } {
+  /** Feeds whose start is a time go first, in a request of their own. */
+  #plan(): RequestPlan {
     const open = [...this.feeds.keys()].filter(({ isComplete }) => !isComplete)
     const maxBytes = this.#options.partitionBytes()
     const hungry = open.filter((feed) => feed.hasRoom(maxBytes, this.wake))
     const waitMs = hungry.length < open.length ? this.#waitMs : maxWaitMs
     this.#waitMs = Math.min(maxWaitMs, this.#waitMs * 2)
-    return open.some(isUnresolved) ? { feeds: open.filter(isUnresolved), waitMs: 0 } : { feeds: hungry, waitMs }
+    if (open.some(isUnresolved)) return { feeds: open.filter(isUnresolved), waitMs: 0, resolvesStarts: true }
+    return { feeds: hungry, waitMs, resolvesStarts: false }
   }
 
-  #ask(feeds: readonly Feed[], waitMs: number): Promise<void> {
-    const resolves = isUnresolved(feeds[0]!)
+  #ask({ feeds, waitMs, resolvesStarts }: RequestPlan): Promise<void> {
     const request = (connection: BrokerConnection, own: readonly Feed[]) =>
-      resolves ? this.#resolveStarts(connection, own) : this.#fetch(connection, own, waitMs)
+      resolvesStarts ? this.#resolveStarts(connection, own) : this.#fetch(connection, own, waitMs)
     if (this.#connection?.isOpen === true) return request(this.#connection, feeds)
     return this.#connect().then(async (connection) => {
       const own = feeds.filter((feed) => this.feeds.has(feed))

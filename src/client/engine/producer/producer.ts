@@ -260,7 +260,7 @@ export class Producer {
     this.#isHoldingBack = false
     const nowMs = this.#settings.clock.monotonic()
     if (nowMs >= this.#forgetAtMs) this.#forgetIdleTopics(nowMs)
-    this.#queuesByLeader(nowMs).forEach((queues, nodeId) => void this.#sendTo(nodeId, queues))
+    for (const [nodeId, queues] of this.#queuesByLeader(nowMs)) this.#sendTo(nodeId, queues)
     if (this.#active.size > 0 || this.#blocked.size > 0) {
       this.#sweepTimer ??= this.#cluster.awake.timers.set(this.#sweepIntervalMs, () => this.#sweep(), {
         keepsAlive: true,
