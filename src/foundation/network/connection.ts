@@ -173,6 +173,7 @@ export class Connection implements ConnectionFacts {
     return isAdmitted ? undefined : this.#queueForRoom()
   }
 
+  /** Apart from `#waitForRoom` for speed: the context of these closures would be allocated for every request. */
   #queueForRoom(): Promise<void> {
     const { responses, scheduler } = this.#host
     return new Promise((resolve) => {

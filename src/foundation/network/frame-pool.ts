@@ -88,7 +88,7 @@ export class FramePool {
   }
 }
 
-/** The index in `classes`, or -1 for a size that is not pooled. */
+/** The index in `classes`, or -1 for a size that is not pooled. A loop for speed: `findIndex` needs a closure. */
 function classOf(sizeBytes: number): number {
   if (sizeBytes <= maxUnpooledBytes) return -1
   for (let index = 0; index < classes.length; index++) if (sizeBytes <= classes[index]!) return index

@@ -58,6 +58,7 @@ export class FrameReader {
    */
   keep(): void {
     const later = this.#laterChunks
+    // There are `later.length + 1` chunks. If that many are kept, all are copies already.
     if (this.#chunk === undefined || this.#keptCount > later.length) return
     this.#keptCount = later.length + 1
     if (later.length > 0) later.push(this.#copyOf(later.pop()!, 0))
@@ -105,6 +106,7 @@ export class FrameReader {
   stop(): void {
     if (this.#collected !== undefined) this.#pool?.giveBack(this.#collected)
     this.#collected = undefined
+    // Consuming a chunk to its end gives it back to the pool, if it is a copy from `keep`.
     while (this.#chunk !== undefined) this.#consume(this.#chunk, this.#chunk.length)
   }
 

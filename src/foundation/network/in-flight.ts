@@ -119,6 +119,7 @@ export class InFlight {
 
   releaseAllMemory(): void {
     const requests = this.#requests
+    // An index loop for speed: `for…of` may allocate an iterator for each request of a follower.
     for (let i = 0; i < requests.length; i++) this.releaseMemory(requests[i]!)
   }
 

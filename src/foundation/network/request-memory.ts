@@ -217,6 +217,7 @@ export class RequestMemory {
     this.#options.platform.timers.defer(this.#resumeSome)
   }
 
+  /** A field for speed: a closure in `#planResume` would cost each call a context, even one that returns early. */
   readonly #resumeSome = (): void => {
     this.#isResumePlanned = false
     this.#resumeOldest()

@@ -176,6 +176,7 @@ export class ResponseMemory {
     this.#options.timers.defer(this.#runAdmission)
   }
 
+  /** A field for speed: a closure in `#planAdmission` would cost each call a context, even one that returns early. */
   readonly #runAdmission = (): void => {
     this.#admitWaiting()
     this.#isAdmissionPlanned = false

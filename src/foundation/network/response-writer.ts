@@ -98,6 +98,7 @@ export class ResponseWriter {
 
   #finish(requests: readonly Request[], bytes: number, beganMs: number, endedMs: number): void {
     const { host, memory } = this.#parts
+    // An index loop for speed: `for…of` may allocate an iterator for each write.
     for (let i = 0; i < requests.length; i++) {
       const request = requests[i]!
       const { answer = 'none', answeredMs } = request
@@ -113,6 +114,7 @@ export class ResponseWriter {
   }
 }
 
+/** Declared here for speed, so that a write allocates no closure for its sum. */
 function addAnswerBytes(sum: number, { answerBytes }: Request): number {
   return sum + answerBytes
 }
