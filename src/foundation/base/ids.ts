@@ -28,9 +28,10 @@ export type Uuid = Brand<string, 'Uuid'>
 /** "No id": sixteen zero bytes. */
 export const zeroUuid = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid
 
-/** The text form of 16 bytes. */
-export function uuidFromBytes(bytes: Uint8Array): Uuid {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, 16).toString('base64url') as Uuid
+/** The text form of the 16 bytes from `start` on. */
+export function uuidFromBytes(bytes: Uint8Array, start = 0): Uuid {
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return buffer.toString('base64url', start, start + 16) as Uuid
 }
 
 /** The last character has 2 bits that count. */

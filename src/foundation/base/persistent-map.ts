@@ -176,6 +176,7 @@ function find<K, V>(root: Branch<K, V>, hash: number, key: K): Leaf<K, V> | unde
   }
 }
 
+/** A function of its own for speed: with this closure in it, every lookup would allocate a context for `key`. */
 function findAmong<K, V>(leaves: readonly Leaf<K, V>[], key: K): Leaf<K, V> | undefined {
   return leaves.find((leaf) => leaf.key === key)
 }

@@ -4,6 +4,7 @@
  */
 
 import { int32At } from '../encoding/int64.ts'
+import { maxWholeCopyBytes } from '../kernels/kernels.ts'
 import type { ReplicateRequest, ReplicateResponse } from '../messages/replicate.ts'
 import { crc32cOf } from './crc32c.ts'
 
@@ -22,7 +23,8 @@ interface CheckedResponse {
 const uncoveredBytes = 17
 const lengthEnd = 12
 
-const scratchBytes = 1024
+/** The largest size that `copyInput` copies without making a view of the filled part. */
+const scratchBytes = maxWholeCopyBytes
 const scratch = new Uint8Array(scratchBytes)
 const scratchView = new DataView(scratch.buffer)
 let filledBytes = 0

@@ -60,6 +60,8 @@ interface TaggedField {
   readonly type: FixedType | undefined
   /** The variable that has the value. */
   readonly value: string
+  /** The variable that tells whether the value differs from its default. */
+  readonly isSet: string
   readonly differs: string
   readonly write: string
 }
@@ -128,9 +130,9 @@ class CodecSource {
     return readRunSource(run.splice(0), sizes)
   }
 
-  /** Messages are read-only, so all share one object for a struct that is left out. */
+  /** Messages are read-only, so all share one frozen object for a struct that is left out. */
   #defaultOf(field: Field): string {
-    return field.kind === 'struct' ? this.#constant(defaultSource(field)) : defaultSource(field)
+    return field.kind === 'struct' ? this.#constant(frozenDefaultSource(field)) : defaultSource(field)
   }
 
   /** Declares a constant outside the functions, and returns its name. */
@@ -160,7 +162,7 @@ class CodecSource {
       const type = fixedTypes[field.kind]
       if (field.tag !== undefined) {
         const differs = this.#differsSource(`${path}$${name}`, field, `$${name}`)
-        tagged.push({ tag: field.tag, type, value: `$${name}`, differs, write })
+        tagged.push({ tag: field.tag, type, value: `$${name}`, isSet: `isSet$${name}`, differs, write })
       } else if (type !== undefined) run.push({ type, value: `$${name}` })
       else lines.push(writeRunSource(run.splice(0)), write)
     }
@@ -309,11 +311,11 @@ class CodecSource {
 function writeTagsSource(run: readonly FixedField[], tagged: readonly TaggedField[]): string {
   const sorted = tagged.toSorted((a, b) => a.tag - b.tag)
   assert(sorted.length < 0x80, 'the varint that counts the tags is one byte')
-  const count = sorted.map(({ value }) => `(has${value} ? 1 : 0)`).join(' + ') || 0
+  const count = sorted.map(({ isSet }) => `(${isSet} ? 1 : 0)`).join(' + ') || 0
   return [
-    ...sorted.map(({ value, differs }) => `const has${value} = ${differs}`),
+    ...sorted.map(({ isSet, differs }) => `const ${isSet} = ${differs}`),
     writeRunSource([...run, byteOf(`(${count})`)]),
-    ...sorted.map((field) => `if (has${field.value}) { ${writeTaggedSource(field)} }`),
+    ...sorted.map((field) => `if (${field.isSet}) { ${writeTaggedSource(field)} }`),
   ].join('\n')
 }
 
@@ -332,7 +334,7 @@ function elementOf(field: Field): Field {
   return field.element
 }
 
-function defaultSource(field: Field): string {
+function defaultSource(field: Field, innerSource: (inner: Field) => string = defaultSource): string {
   const value = field.default
   if (value === null) return 'null'
   switch (field.kind) {
@@ -344,12 +346,18 @@ function defaultSource(field: Field): string {
     case 'arrayOf':
       return '[]'
     case 'struct': {
-      const inner = Object.entries(field.fields).map(([name, f]) => `${name}: ${defaultSource(f)}`)
+      const inner = Object.entries(field.fields).map(([name, f]) => `${name}: ${innerSource(f)}`)
       return `{ ${inner.join(', ')} }`
     }
     default:
       return JSON.stringify(value)
   }
+}
+
+/** Freezes the structs and arrays at every depth. */
+function frozenDefaultSource(field: Field): string {
+  const source = defaultSource(field, frozenDefaultSource)
+  return ['struct', 'array', 'arrayOf'].includes(field.kind) ? `Object.freeze(${source})` : source
 }
 
 function capitalized(text: string): string {

@@ -8,6 +8,7 @@ export const tooLowInt64 = -(2 ** 53)
 
 /** Joins the halves of an int64, both read as int32. */
 export function joinInt64(high: number, low: number): number {
+  // The value fits in an int32 if the high half only repeats the sign of the low one. That case is apart for speed:
   // V8 keeps a product with 2^32 in the heap, however small it is, and so all that is computed from it.
   if (high === low >> 31) return low
   if (high > 0x1fffff) return tooHighInt64

@@ -28,7 +28,8 @@ export class Message<F extends Fields = Fields> {
     this.name = declaration.name
     this.versions = versionRange(declaration.versions)
     this.fields = declaration.fields
-    this.#firstFlexible = declaration.flexible === undefined ? 2 ** 15 : versionRange(declaration.flexible).min
+    this.#firstFlexible =
+      declaration.flexible === undefined ? Number.POSITIVE_INFINITY : versionRange(declaration.flexible).min
   }
 
   isFlexible(version: number): boolean {

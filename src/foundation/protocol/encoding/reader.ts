@@ -1,4 +1,4 @@
-import { keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
+import { AssertionError, keepHiddenClass, type Uuid, uuidFromBytes, zeroUuid } from '../../base/index.ts'
 import { MalformedRequestError } from '../faults.ts'
 import { textAt } from './recent-texts.ts'
 
@@ -81,7 +81,7 @@ export class Reader {
     if (view.getInt32(position) === 0 && view.getInt32(position + 4) === 0) {
       if (view.getInt32(position + 8) === 0 && view.getInt32(position + 12) === 0) return zeroUuid
     }
-    return this.#buffer.toString('base64url', position, position + 16) as Uuid
+    return uuidFromBytes(this.#buffer, position)
   }
 
   /** A varint without sign, 0 to 2^32 - 1. */
@@ -185,8 +185,7 @@ export class Reader {
   /** `take` for fields in a row, whose `sizes` add up to `bytes`. */
   takeRun(bytes: number, sizes: readonly number[]): number {
     const position = this.#position
-    // The error names the field that is cut off.
-    if (bytes > this.#end - position) for (const size of sizes) this.take(size)
+    if (bytes > this.#end - position) this.#throwCutOff(sizes)
     this.#position = position + bytes
     return position
   }
@@ -199,6 +198,12 @@ export class Reader {
     }
     this.#position = position + bytes
     return position
+  }
+
+  /** Takes the fields one by one, so that the error names the one that is cut off. */
+  #throwCutOff(sizes: readonly number[]): never {
+    for (const size of sizes) this.take(size)
+    throw new AssertionError('the sizes of a run add up to its bytes')
   }
 
   #text(length: number): string | null {

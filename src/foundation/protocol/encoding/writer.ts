@@ -25,8 +25,9 @@ class Slab {
 }
 
 /**
- * The slab of the last writer that has finished. Node's own pool needs the size in advance, so a message would take a buffer
- * for each guess and one more for the result. A slab has the size of that pool, so a kept message pins no more memory.
+ * The slab that the last writer has left. Node's own pool needs the size in advance, so a message would take a buffer for
+ * each guess and one more for the result. A kept message pins its slab, which has the size of that pool. A writer that never
+ * finishes takes the rest of its slab with it.
  */
 let spareSlab: Slab | undefined
 
@@ -45,10 +46,11 @@ function takeSlab(freeBytes: number): Slab {
  */
 export class Writer {
   #slab: Slab
-  /** The message lies in the slab from `#start` to `#position`, and may grow to `#end` there, which is -1 after `finish`. */
+  /** The message lies in the slab from `#start` to `#position`, and may grow to `#end` there. */
   #start: number
   #position: number
   #end: number
+  #isFinished = false
   /** Record data to splice in, each behind so many of the message's other bytes. */
   #inserted: { readonly chunk: Buffer; readonly at: number }[] | undefined
   #insertedBytes = 0
@@ -69,13 +71,17 @@ export class Writer {
     return this.#position - this.#start + this.#insertedBytes
   }
 
-  /** Returns the written chunks, in order. The writer must not be used afterwards: the chunks are its memory. */
+  /**
+   * Returns the written chunks, in order. The writer must not be used afterwards: the chunks are its memory. Other messages
+   * lie in the same `ArrayBuffer`, so copy a chunk before transferring it to another thread, or they are all emptied.
+   */
   finish(): Buffer[] {
     const slab = this.#slab
     const end = this.#position
     let from = this.#start
-    assert(this.#end >= 0, 'a writer finishes once, because the next one takes over its slab')
-    this.#end = -1
+    assert(!this.#isFinished, 'a writer finishes once, because the next one takes over its slab')
+    this.#isFinished = true
+    this.#end = end
     slab.usedBytes = end
     if (slab.bytes.length <= Buffer.poolSize) spareSlab = slab
     if (this.#inserted === undefined) return end > from ? [slab.bytes.subarray(from, end)] : []
@@ -265,6 +271,9 @@ export class Writer {
     const wantedBytes = Math.min(this.#maxBytes, Math.max(sizeBytes + moreBytes, 2 * sizeBytes))
     const larger = new Slab(Math.max(wantedBytes, Buffer.poolSize))
     this.#slab.bytes.copy(larger.bytes, 0, this.#start, this.#position)
+    // A slab above the pool's size is never shared, so the next writer continues in the one that this message leaves.
+    const isOutgrown = larger.bytes.length > Buffer.poolSize && this.#slab.bytes.length <= Buffer.poolSize
+    if (isOutgrown && !this.#isFinished) spareSlab = this.#slab
     this.#slab = larger
     this.#start = 0
     this.#end = Math.min(larger.bytes.length, this.#maxBytes)

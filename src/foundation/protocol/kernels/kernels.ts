@@ -45,7 +45,7 @@ declare const WebAssembly: {
 }
 
 /** Up to this size, copying all of a buffer costs less than making a view of its part. */
-const maxWholeCopyBytes = 1024
+export const maxWholeCopyBytes = 1024
 
 /** Null if the module cannot run here. */
 let loaded: Kernels | null | undefined
@@ -73,7 +73,10 @@ export function withoutKernels<T>(work: () => T): T {
   }
 }
 
-/** Copies the bytes from `start` to `end`, at most `inputBytes`, to `inputAt`. */
+/**
+ * Copies the bytes from `start` to `end`, at most `inputBytes`, to `inputAt`. A small buffer is copied whole, so this may
+ * write past `end - start` bytes, up to `maxWholeCopyBytes`.
+ */
 export function copyInput({ memory, inputAt }: Kernels, bytes: Uint8Array, start: number, end: number): void {
   const { length } = bytes
   if (end - start < length && length > maxWholeCopyBytes) {

@@ -262,6 +262,11 @@ describe('golden bytes', () => {
   })
 })
 
+test('the struct that messages share as a default cannot be changed', () => {
+  const { replicaState } = decodeMessage(FetchRequest, 4, new Reader(Buffer.alloc(21)))
+  expect(() => Object.assign(replicaState, { replicaId: 77 })).toThrow(TypeError)
+})
+
 describe('writers that share memory', () => {
   const Tagged = data({
     name: 'Tagged',
@@ -284,6 +289,21 @@ describe('writers that share memory', () => {
       deepStrictEqual(reader.string(), 'a'.repeat(number % 40))
       deepStrictEqual(decodeMessage(Tagged, 0, reader), fieldsOf(number))
     }
+  })
+
+  test('continue in that memory after a large message has left it', () => {
+    const memoryOf = (sizeBytes: number) => {
+      const writer = new Writer()
+      writer.raw(Buffer.alloc(sizeBytes))
+      return writer.finish()[0]!.buffer
+    }
+    const pinned = new Set<ArrayBufferLike>()
+    for (let i = 0; i < 20; i++) {
+      pinned.add(memoryOf(16))
+      memoryOf(2 * Buffer.poolSize)
+    }
+    // Earlier tests may have left the first slab nearly full.
+    expect(pinned.size).toBeLessThanOrEqual(2)
   })
 
   test('finish only once', () => {
