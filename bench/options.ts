@@ -109,9 +109,10 @@ function checkCombination(name: string, given: readonly string[]): void {
             'full',
             'profile',
             'resume',
-            'warm-up',
             'threads',
             'set',
+            // These two warm both builds up.
+            ...(name === 'jobs' || name === 'processor-time' ? [] : ['warm-up']),
             ...(name === 'start' ? ['rows', 'seconds'] : []),
           ],
   }
