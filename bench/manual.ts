@@ -26,7 +26,8 @@ export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverTable(),
-  headline: `${headlineTable(rates)} ${serviceHeadline(stored('jobs'))}`,
+  headline: headlineTable(rates),
+  service: serviceHeadline(stored('jobs')),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
   cloud: cloudTable(
@@ -67,7 +68,7 @@ function failoverTable(): string {
   const release = releaseText(readAttempts(resultsPath('failover-kill')))
   const equal = `${waitOf('rookery-sessions', 'equal-leader')} and ${waitOf('kafka-kraft', 'equal-leader')}`
   return (
-    `${table}\n\nThese are medians for ${release}, with a producer that polls for the new leader. With Raft, Rookery notices a dead process at once. The others wait for their session timeout. ` +
-    `With that crash detection off and both timeouts at 3 s, Rookery and Kafka are about equally fast: ${equal}.`
+    `${table}\n\nThese are medians for ${release}, with the benchmark's own producer, which keeps asking for the new leader. With Raft, Rookery notices a dead process at once. The others wait for their session timeout. ` +
+    `If Rookery too has to wait for a session timeout, and both use 3 s, it is about as fast as Kafka with KRaft: ${equal}.`
   )
 }

@@ -27,7 +27,7 @@ export function generatedFiles(): Record<string, string> {
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'README.md': measured('headline', 'failover'),
+  'README.md': measured('headline', 'service', 'failover'),
   'bench/README.md': measured('more-rates', 'all-cloud', 'clients', 'all-start'),
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),

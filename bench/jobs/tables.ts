@@ -2,7 +2,7 @@ import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row, releaseText } from '../report/rows.ts'
 import { publishable } from '../report/table.ts'
-import { caseName, kindOf, loads } from './cases.ts'
+import { caseName, cold, kindOf, loads } from './cases.ts'
 
 /** One table for streams and one for queues. There are more systems than cases, so each system has a line. */
 export function jobTables(rows: readonly Row[]): Table[] {
@@ -25,26 +25,28 @@ export function publishedJobTables(stored: readonly Row[]): string {
 }
 
 function tablesWithOrigin(rows: readonly Row[]): string {
-  const isLevel = rows.some(({ isSteady }) => isSteady !== undefined)
-  const warmUp = isLevel ? '' : ", after a fixed warm-up of a few seconds, which is less than Rookery's nodes need"
+  const hadFixedWarmUp = rows.every((row) => row.isSteady === undefined && row.case !== cold.name)
+  const warmUp = hadFixedWarmUp
+    ? ", after a fixed warm-up of a few seconds, which is less than Rookery's nodes need"
+    : ''
   const runCount = Math.min(...rows.map(({ samples }) => samples.length))
   const origin = `Medians of at least ${runCount} runs${warmUp}. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
 }
 
-/** README's sentence: the stream of a busy service on three nodes. */
+/** README's table: the stream of a service on three nodes, beside the same work on NATS. */
 export function serviceHeadline(stored: readonly Row[]): string {
-  const load = loads[0]!
-  const rows = publishable(stored.filter((row) => row.case === caseName(false, 3, load)))
-  const rateOf = (name: RegExp) => {
-    const row = rows.find(({ system }) => name.test(system))!
-    if (row.isSteady === false) throw new Error(`'${row.case}' of ${row.system} was still warming up`)
-    return count(mediansOf(row)['messages/s']!)
-  }
-  return (
-    `On three nodes of ${releaseText(rows)}, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
-    `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*JetStream, no sync/)}, or ${rateOf(/^NATS.*JetStream, syncs/)} if it waits for the disk.`
+  const measured = loads.filter(({ ids, pauseMs }) => ids === undefined && pauseMs === undefined).toReversed()
+  const cases = measured.map((load) => caseName(false, 3, load))
+  const rows = publishable(
+    stored.filter((row) => cases.includes(row.case) && /^(Rookery|NATS).*, 12 /.test(row.system)),
   )
+  const body = [...Map.groupBy(rows, ({ system }) => system)].map(([system, own]) => [
+    system.replace(/ [\d.]+ JetStream/, ''),
+    ...cases.map((name) => cellOf(own.find((row) => row.case === name))),
+  ])
+  const table = markdownTable({ head: ['Messages of 200 B', ...measured.map(({ name }) => name)], body })
+  return `${table}\n\nThese are medians for ${releaseText(rows)}. A system that syncs waits for the disk.`
 }
 
 function cellOf(row: Row | undefined): string {

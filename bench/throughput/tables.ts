@@ -2,7 +2,7 @@ import { figureChart } from '../report/chart.ts'
 import { count, distinct } from '../report/numbers.ts'
 import { markdownTable, type Report, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row, releaseText, valuesOf } from '../report/rows.ts'
-import { publishable, runsText, type View } from '../report/table.ts'
+import { publishable, type View } from '../report/table.ts'
 import { companyFigure, hadCompany } from '../rig/company.ts'
 import { type Case, cases } from './cases.ts'
 import { columnNames, systemOf, systemsOf } from './columns.ts'
@@ -148,7 +148,9 @@ function medianTable(rows: readonly Row[], figuresOf: (row: Case) => readonly st
 function runsNote(rows: readonly Row[]): string {
   const version = distinct(rows, (row) => row.version)
   const systems = [releaseText(rows), version && `Kafka ${version}`].filter(Boolean).join(' and ')
-  return `Each figure is the median of its runs (${distinct(rows, runsText)})${systems && `, with ${systems}`}.`
+  const runCount = Math.min(...rows.map(({ samples }) => samples.length))
+  const seconds = [...new Set(rows.flatMap(({ runSeconds }) => runSeconds ?? []))].join(' or ')
+  return `Each figure is the median of at least ${runCount} runs${seconds && ` of ${seconds} s`}${systems && `, with ${systems}`}.`
 }
 
 function diskNote(rows: readonly Row[]): string[] {
