@@ -331,6 +331,8 @@ test('a broker with data threads loads the scheduler for its first schedule topi
   await eventually(scrape).toEqual({
     pending_records: [1, 1],
     delivered_records_total: [1, 1],
+    dropped_duplicates_total: [0, 0],
+    kept_records: [0, 0],
     lateness_seconds: [0, 0],
     undeliverable_records: [1, 1],
     blocked: [0, 0],
