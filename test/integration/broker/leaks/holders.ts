@@ -8,8 +8,12 @@ interface Snapshot {
   readonly strings: string[]
 }
 
-/** Caches with a fixed bound that a short run does not reach: recent records, entries of Raft and windows of quantiles. */
-const bounded = /#tail\.#runs|#ring\.#tails|#log\.#entries|#storage\.#crcs|#(older|newer)\.values/
+/**
+ * Caches with a fixed bound that a short run does not reach: recent records, entries of Raft, windows of quantiles, and the time
+ * index of the active segment. That one gains more entries on a slow machine, where more batches have a timestamp of their own.
+ */
+const bounded =
+  /#tail\.#runs|#ring\.#tails|#log\.#entries|#storage\.#crcs|#(older|newer)\.values|^times\.entries\.#bytes$/
 
 /** The live bytes of this thread, by the last three properties on the shortest path to them. Compiled code is left out. */
 export async function bytesByHolder(): Promise<Record<string, number>> {
