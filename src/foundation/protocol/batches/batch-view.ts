@@ -1,6 +1,6 @@
 import { keepHiddenClass } from '../../base/index.ts'
 import { crc32cOf } from '../checksums/crc32c.ts'
-import { int16At, int32At, int64In, setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
+import { int16At, int32At, int64OfView, setInt16, setInt32, setInt64 } from '../encoding/int64.ts'
 
 /**
  * Record batch, format 2. Byte offsets from its first byte; big-endian.
@@ -122,7 +122,7 @@ export class BatchView {
   }
 
   get baseOffset(): number {
-    return int64In(this.#memory, this.#at)
+    return int64OfView(this.#memory, this.#at)
   }
 
   /** Inclusive. */
@@ -176,11 +176,11 @@ export class BatchView {
   }
 
   get baseTimestamp(): number {
-    return int64In(this.#memory, this.#at + 27)
+    return int64OfView(this.#memory, this.#at + 27)
   }
 
   get maxTimestamp(): number {
-    return int64In(this.#memory, this.#at + maxTimestampAt)
+    return int64OfView(this.#memory, this.#at + maxTimestampAt)
   }
 
   /** True if only decompression can confirm `maxTimestamp`. */
@@ -198,7 +198,7 @@ export class BatchView {
 
   /** -1: the producer is not idempotent. */
   get producerId(): number {
-    return int64In(this.#memory, this.#at + 43)
+    return int64OfView(this.#memory, this.#at + 43)
   }
 
   get producerEpoch(): number {

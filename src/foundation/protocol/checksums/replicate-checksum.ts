@@ -100,8 +100,9 @@ function addBatches(bytes: Buffer): void {
   }
 }
 
+/** Takes one value for speed: a rest parameter would allocate an array in each call. */
 function add(value: number): void {
-  if (filledBytes === scratchBytes) flush()
+  if (filledBytes + 8 > scratchBytes) flush()
   scratchView.setFloat64(filledBytes, value)
   filledBytes += 8
 }

@@ -70,7 +70,11 @@ interface TaggedField {
  * Writes the JavaScript that reads and writes one version of one message, with a function for each structure. A field that
  * this version lacks is not read, and so no request pays for tests of its version.
  *
- * A `path` names a structure within the message, and becomes a part of its functions' names.
+ * A `path` names a structure within the message, and becomes a part of its functions' names. A `run` collects adjacent
+ * fields of a fixed size, until another kind of field ends it.
+ *
+ * In the generated source, `r` is the Reader, `w` the Writer and `v` the value to write. The source for a number also needs
+ * `view`, the DataView of the memory, and `at`, a variable for the position. So each reading function declares those two.
  */
 class CodecSource {
   readonly #name: string
@@ -130,6 +134,11 @@ class CodecSource {
     return readRunSource(run.splice(0), sizes)
   }
 
+  /** Returns the source that writes the fields of `run`, and empties it. */
+  #endWriteRun(run: FixedField[]): string {
+    return writeRunSource(run.splice(0))
+  }
+
   /** Messages are read-only, so all share one frozen object for a struct that is left out. */
   #defaultOf(field: Field): string {
     return field.kind === 'struct' ? this.#constant(frozenDefaultSource(field)) : defaultSource(field)
@@ -164,7 +173,7 @@ class CodecSource {
         const differs = this.#differsSource(`${path}$${name}`, field, `$${name}`)
         tagged.push({ tag: field.tag, type, value: `$${name}`, isSet: `isSet$${name}`, differs, write })
       } else if (type !== undefined) run.push({ type, value: `$${name}` })
-      else lines.push(writeRunSource(run.splice(0)), write)
+      else lines.push(this.#endWriteRun(run), write)
     }
     lines.push(this.#flexible ? writeTagsSource(run, tagged) : writeRunSource(run))
     this.#functions.push(`function write${path}(w, v) {\n${lines.join(';\n')}\n}`)

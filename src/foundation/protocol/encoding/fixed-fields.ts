@@ -7,7 +7,7 @@
  *     const $errorCode = view.getInt16(at + 4)
  */
 import { AssertionError } from '../../base/index.ts'
-import { highHalfOf, int64In, tooHighInt64, tooLowInt64 } from './int64.ts'
+import { highHalfOf, int64OfView, tooHighInt64, tooLowInt64 } from './int64.ts'
 import type { Field } from './schema.ts'
 
 /** The functions make source code, which finds the memory in the variable `view`. */
@@ -26,7 +26,7 @@ export const fixedTypes: Partial<Record<Field['kind'], FixedType>> = {
   // Exact within 2^53; `tooHighInt64` or `tooLowInt64` beyond.
   int64: {
     bytes: 8,
-    read: (at) => `int64In(view, ${at})`,
+    read: (at) => `int64OfView(view, ${at})`,
     write: (at, value) => `writeInt64(view, ${at}, ${value})`,
   },
   float64: {
@@ -81,7 +81,7 @@ function laidOut(run: readonly FixedField[], lineOf: (field: FixedField, at: str
 }
 
 /** The functions that the source calls. */
-export const fixedFieldHelpers = { int64In, writeInt64, outOfRange }
+export const fixedFieldHelpers = { int64OfView, writeInt64, outOfRange }
 
 function writeInt64(view: DataView, at: number, value: number): void {
   if (!Number.isSafeInteger(value) && value !== tooHighInt64 && value !== tooLowInt64) outOfRange('int64', value)

@@ -21,7 +21,8 @@ export function clampInt64(value: number): number {
   return Math.min(Math.max(value, tooLowInt64), tooHighInt64)
 }
 
-export function int64In(view: Pick<DataView, 'getInt32'>, position: number): number {
+/** `int64At` for a caller that has a DataView. */
+export function int64OfView(view: Pick<DataView, 'getInt32'>, position: number): number {
   return joinInt64(view.getInt32(position), view.getInt32(position + 4))
 }
 

@@ -4,6 +4,7 @@ import { outOfRange } from './fixed-fields.ts'
 import { bytesOfOvergrown } from './long-strings.ts'
 import { maxFrameBytes, maxStringBytes } from './reader.ts'
 import type { EncodedArray } from './schema.ts'
+import { giveBackSlab, type Slab, takeSlab } from './slab.ts'
 
 /** Longest string that is tried as ASCII, byte by byte, before Buffer's own encoder is asked. */
 const shortString = 48
@@ -11,34 +12,6 @@ const shortString = 48
 const maxCopiedBytes = 512
 /** An offset commit writes one topic id for each partition, and decoding its text costs more than the rest of a record. */
 const lastUuid = { text: zeroUuid, bytes: Buffer.alloc(16) }
-
-/** Memory that messages are written into, one behind the other. */
-class Slab {
-  readonly bytes: Buffer<ArrayBuffer>
-  readonly view: DataView
-  usedBytes = 0
-
-  constructor(sizeBytes: number) {
-    this.bytes = Buffer.allocUnsafeSlow(sizeBytes)
-    this.view = new DataView(this.bytes.buffer)
-  }
-}
-
-/**
- * The slab that the last writer has left. Node's own pool needs the size in advance, so a message would take a buffer for
- * each guess and one more for the result. A kept message pins its slab, which has the size of that pool. A writer that never
- * finishes takes the rest of its slab with it.
- */
-let spareSlab: Slab | undefined
-
-function takeSlab(freeBytes: number): Slab {
-  const slab = spareSlab
-  if (slab === undefined || slab.bytes.length - slab.usedBytes < freeBytes) {
-    return new Slab(Math.max(freeBytes, Buffer.poolSize))
-  }
-  spareSlab = undefined
-  return slab
-}
 
 /**
  * Writes Kafka's primitive types. Small values go to one growing buffer; larger record data is put between them as the
@@ -81,9 +54,10 @@ export class Writer {
     let from = this.#start
     assert(!this.#isFinished, 'a writer finishes once, because the next one takes over its slab')
     this.#isFinished = true
+    // Any later write then finds no room, and fails in `#move`.
     this.#end = end
     slab.usedBytes = end
-    if (slab.bytes.length <= Buffer.poolSize) spareSlab = slab
+    giveBackSlab(slab)
     if (this.#inserted === undefined) return end > from ? [slab.bytes.subarray(from, end)] : []
     const chunks: Buffer[] = []
     for (const { chunk, at } of this.#inserted) {
@@ -264,20 +238,18 @@ export class Writer {
     return position
   }
 
-  /** Copies the message to a new slab with room for `moreBytes`, and returns the position behind it. */
+  /** Copies the message to a slab with room for `moreBytes`, and returns the position behind it. */
   #move(moreBytes: number): number {
+    assert(!this.#isFinished, 'a finished writer has given its slab back')
     const sizeBytes = this.#position - this.#start
     if (sizeBytes + moreBytes > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
-    const wantedBytes = Math.min(this.#maxBytes, Math.max(sizeBytes + moreBytes, 2 * sizeBytes))
-    const larger = new Slab(Math.max(wantedBytes, Buffer.poolSize))
-    this.#slab.bytes.copy(larger.bytes, 0, this.#start, this.#position)
-    // A slab above the pool's size is never shared, so the next writer continues in the one that this message leaves.
-    const isOutgrown = larger.bytes.length > Buffer.poolSize && this.#slab.bytes.length <= Buffer.poolSize
-    if (isOutgrown && !this.#isFinished) spareSlab = this.#slab
+    const larger = takeSlab(Math.min(this.#maxBytes, Math.max(sizeBytes + moreBytes, 2 * sizeBytes)))
+    this.#slab.bytes.copy(larger.bytes, larger.usedBytes, this.#start, this.#position)
+    giveBackSlab(this.#slab)
     this.#slab = larger
-    this.#start = 0
-    this.#end = Math.min(larger.bytes.length, this.#maxBytes)
-    return sizeBytes
+    this.#start = larger.usedBytes
+    this.#end = Math.min(larger.bytes.length, this.#start + this.#maxBytes)
+    return this.#start + sizeBytes
   }
 
   /** Appends `value` as UTF-8 and returns how many bytes that took. */
