@@ -208,9 +208,10 @@ export class Dispatcher implements RequestHandler {
     if (frame.length < 8) return { close: `A request of ${frame.length} bytes has no header` }
     if (session.largeRequestBegun !== undefined)
       return session.largeRequestBegun.then(() => this.#handle(frame, session, steered))
-    const served = this.#served.get(int16At(frame, 0))
-    if (served === undefined) return refusal(commonHeaderOf(frame), 'This API is not supported')
+    const apiKey = int16At(frame, 0)
     const apiVersion = int16At(frame, 2)
+    const served = this.#served.get(apiKey)
+    if (served === undefined) return refusal(commonHeaderOf(frame), 'This API is not supported')
     if (apiVersion < served.versions.min || apiVersion > served.versions.max) return answerOtherVersion(served, frame)
     const { quotas, coordination, platform } = this.#services
     const startMs = quotas.request.isInUse(coordination.image) ? platform.clock.monotonic() : undefined

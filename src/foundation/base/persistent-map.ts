@@ -278,6 +278,7 @@ function position(bitmap: number, bit: number): number {
 
 /** FNV-1a over the UTF-16 units, or the number's low bits; then mixed, so that every level gets good bits. */
 function hashOf(key: string | number): number {
+  // The hash stays a signed int32, because V8 would allocate a larger number. Callers read only its bits.
   let hash = 0x811c9dc5 | 0
   if (typeof key === 'number') hash ^= key
   else for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)

@@ -25,10 +25,9 @@ export class FrameReader {
   /** A frame up to this size gets all of its memory at once. For a peer whose lengths can be believed. */
   trustedBytes = 0
   readonly #pool: FrameMemory | undefined
-  /** The oldest chunk that is not cut yet, from `#position` on. Mostly it is the only one. */
-  #chunk: Buffer | undefined
+  /** Chunks not cut yet, oldest first; the first one from `#position` on. */
+  readonly #chunks: Buffer[] = []
   #position = 0
-  readonly #laterChunks: Buffer[] = []
   /** This many chunks at the front are copies from `#take`. */
   #keptCount = 0
   /** Bytes of the length that were read so far, 0 to 3, and their value. */
@@ -47,9 +46,7 @@ export class FrameReader {
 
   /** Takes `chunk`, which must stay as it is until `keep`, or until `next` has returned undefined. */
   push(chunk: Buffer): void {
-    if (chunk.length === 0) return
-    if (this.#chunk === undefined) this.#chunk = chunk
-    else this.#laterChunks.push(chunk)
+    if (chunk.length > 0) this.#chunks.push(chunk)
   }
 
   /**
@@ -57,22 +54,11 @@ export class FrameReader {
    * and fresh buffers for it would set off full garbage collections.
    */
   keep(): void {
-    const later = this.#laterChunks
-    // There are `later.length + 1` chunks. If that many are kept, all are copies already.
-    if (this.#chunk === undefined || this.#keptCount > later.length) return
-    this.#keptCount = later.length + 1
-    if (later.length > 0) later.push(this.#copyOf(later.pop()!, 0))
-    else {
-      this.#chunk = this.#copyOf(this.#chunk, this.#position)
-      this.#position = 0
-    }
-  }
-
-  #copyOf(chunk: Buffer, start: number, end = chunk.length): Buffer {
-    const room = this.#take(end - start)
-    const copy = room.length === end - start ? room : room.subarray(0, end - start)
-    copyBytes(chunk, start, end, copy, 0)
-    return copy
+    const last = this.#chunks.length - 1
+    if (last < this.#keptCount) return
+    this.#chunks[last] = this.#copyOf(this.#chunks[last]!, last === 0 ? this.#position : 0)
+    this.#keptCount = last + 1
+    if (last === 0) this.#position = 0
   }
 
   /** True when a frame has begun that isn't whole. Meaningful after `next` returned undefined. */
@@ -106,8 +92,9 @@ export class FrameReader {
   stop(): void {
     if (this.#collected !== undefined) this.#pool?.giveBack(this.#collected)
     this.#collected = undefined
-    // Consuming a chunk to its end gives it back to the pool, if it is a copy from `keep`.
-    while (this.#chunk !== undefined) this.#consume(this.#chunk, this.#chunk.length)
+    for (const chunk of this.#chunks.slice(0, this.#keptCount)) this.#pool?.giveBack(chunk)
+    this.#chunks.length = 0
+    this.#keptCount = 0
   }
 
   /**
@@ -116,8 +103,8 @@ export class FrameReader {
    */
   next(): Buffer | undefined {
     if (this.#expectedBytes < 0) {
-      if (this.#chunk === undefined || !this.#readLength()) return undefined
-      const chunk = this.#chunk
+      if (!this.#readLength()) return undefined
+      const chunk = this.#chunks[0]
       const end = this.#position + this.#expectedBytes
       if (chunk !== undefined && end <= chunk.length) {
         const frame = this.#copyOf(chunk, this.#position, end)
@@ -135,16 +122,16 @@ export class FrameReader {
 
   /** Reads the int32 that begins a frame into `#expectedBytes`; false when it isn't all there. */
   #readLength(): boolean {
-    let chunk = this.#chunk
+    let chunk = this.#chunks[0]
     while (chunk !== undefined) {
       let position = this.#position
-      const end = Math.min(chunk.length, position + 4 - this.#lengthBytes)
-      let length = this.#lengthValue
-      this.#lengthBytes += end - position
-      while (position < end) length = (length << 8) | chunk[position++]!
-      this.#lengthValue = length
+      while (this.#lengthBytes < 4 && position < chunk.length) {
+        this.#lengthValue = (this.#lengthValue << 8) | chunk[position++]!
+        this.#lengthBytes++
+      }
       this.#consume(chunk, position)
       if (this.#lengthBytes === 4) {
+        const length = this.#lengthValue
         this.#lengthBytes = 0
         this.#lengthValue = 0
         if (length < 0 || length > this.maxFrameBytes) throw new FrameError(length, this.maxFrameBytes)
@@ -152,14 +139,14 @@ export class FrameReader {
         this.#collectedBytes = 0
         return true
       }
-      chunk = this.#chunk
+      chunk = this.#chunks[0]
     }
     return false
   }
 
   /** Moves bytes from the chunks into `#collected` until the frame is whole or there are no more. */
   #collect(): Buffer | undefined {
-    let chunk = this.#chunk
+    let chunk = this.#chunks[0]
     while (chunk !== undefined) {
       const taken = Math.min(this.#expectedBytes - this.#collectedBytes, chunk.length - this.#position)
       const target = this.#roomFor(this.#collectedBytes + taken)
@@ -171,7 +158,7 @@ export class FrameReader {
         this.#expectedBytes = -1
         return target.length === this.#collectedBytes ? target : target.subarray(0, this.#collectedBytes)
       }
-      chunk = this.#chunk
+      chunk = this.#chunks[0]
     }
     return undefined
   }
@@ -192,13 +179,20 @@ export class FrameReader {
     return grown
   }
 
+  #copyOf(chunk: Buffer, start: number, end = chunk.length): Buffer {
+    const room = this.#take(end - start)
+    const copy = room.length === end - start ? room : room.subarray(0, end - start)
+    copyBytes(chunk, start, end, copy, 0)
+    return copy
+  }
+
   #take(sizeBytes: number): Buffer {
     return this.#pool?.take(sizeBytes) ?? Buffer.allocUnsafe(sizeBytes)
   }
 
   #consume(chunk: Buffer, position: number): void {
     if (position === chunk.length) {
-      this.#chunk = this.#laterChunks.shift()
+      this.#chunks.shift()
       this.#position = 0
       if (this.#keptCount === 0) return
       this.#keptCount--

@@ -246,8 +246,9 @@ async function answerIncremental(
   let last: TopicAnswer | undefined
   let lastName = ''
   let next = 0
-  // `asked` has the readable partitions and those that have joined. The others get an error.
-  const told = readable.length === partitions.length ? asked : [...new Set([...asked, ...partitions])].sort(byTurn)
+  // An unknown or denied partition was not read, so `asked` lacks it. It is answered too, with an error.
+  const isAllReadable = readable.length === partitions.length
+  const told = isAllReadable ? asked : [...new Set([...asked, ...partitions])].sort(byTurn)
   for (const each of told) {
     const isFound = isKnown(each)
     const unread = isFound || mayRead === never ? denied : unknownTopicId

@@ -77,7 +77,7 @@ export class PushSender implements PushStream, Subscriber {
   readonly #moved = new MarkedQueue<Subscription>(3)
   readonly #outsideIsr = new Set<Subscription>()
   /** Contents of the next response. */
-  readonly #unsent = new MarkedQueue<Subscription>(4)
+  #reads = new Map<Subscription, ReadResult>()
   #endings: PushedPartition[] = []
 
   /** Bytes that were read, or are being read, and that the follower has not finished with. */
@@ -284,10 +284,9 @@ export class PushSender implements PushStream, Subscriber {
     this.#byPartition.delete(subscription.partition)
     const lists = [this.#changed, this.#inSyncUnread, this.#catchingUp, this.#resting, this.#moved, this.#outsideIsr]
     for (const list of lists) list.delete(subscription)
-    const read = subscription.unsent
+    const read = this.#reads.get(subscription)
     if (read === undefined) return
-    this.#unsent.delete(subscription)
-    subscription.unsent = undefined
+    this.#reads.delete(subscription)
     this.#usedBytes -= read.sizeBytes
     read.release()
   }
@@ -296,7 +295,7 @@ export class PushSender implements PushStream, Subscriber {
 
   get #hasResponse(): boolean {
     const mustRespond = this.#isResponseDue || this.#waiting.length > this.#limits.window
-    return this.#waiting.length > 0 && (mustRespond || this.#unsent.size > 0 || this.#endings.length > 0)
+    return this.#waiting.length > 0 && (mustRespond || this.#reads.size > 0 || this.#endings.length > 0)
   }
 
   /** True if a turn would get something done. */
@@ -483,8 +482,7 @@ export class PushSender implements PushStream, Subscriber {
       if (isFirst && sentOffset < partition.highWatermark) partition.leadership!.noteServed(replica, sentOffset)
       if (partition.isThrottledAsLeader) this.#options.quotas.leader.record(read.sizeBytes)
       this.#usedBytes += read.sizeBytes
-      subscription.unsent = read
-      this.#unsent.add(subscription)
+      this.#reads.set(subscription, read)
     }
   }
 
@@ -494,30 +492,29 @@ export class PushSender implements PushStream, Subscriber {
     const partitions: PushedPartition[] = []
     const reads: ReadResult[] = []
     const nowMs = this.#options.platform.clock.monotonic()
+    const later = new Map<Subscription, ReadResult>()
     let catchUpBytes = 0
-    // A read that has to wait for the next response goes to the back of the queue.
-    for (let leftCount = this.#unsent.size; leftCount > 0; leftCount--) {
-      const subscription = this.#unsent.take()!
+    for (const [subscription, read] of this.#reads) {
       if (!this.#check(subscription)) continue
-      const read = subscription.unsent!
       if (subscription.isInSync) this.#lastLiveMs = nowMs
       else if (
         nowMs - this.#lastLiveMs < liveRecentlyMs &&
         subscription.sentOffset < subscription.partition.highWatermark
       ) {
         if (catchUpBytes > 0 && catchUpBytes + read.sizeBytes > maxCatchUpResponseBytes) {
-          this.#unsent.add(subscription)
+          later.set(subscription, read)
           continue
         }
         catchUpBytes += read.sizeBytes
       }
-      subscription.unsent = undefined
       partitions.push(subscription.send(read))
       reads.push(read)
       this.#sentBytes += read.sizeBytes
       subscription.partition.traffic?.countSent(read.sizeBytes, false)
       this.#enqueue(subscription)
     }
+    // After `clear`, the map's former table would keep the reads alive until a full garbage collection.
+    this.#reads = later
     while (this.#moved.size > 0) {
       const subscription = this.#moved.take()!
       if (subscription.hasNewOffsets && this.#check(subscription)) partitions.push(subscription.send())

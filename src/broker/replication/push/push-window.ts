@@ -13,34 +13,28 @@ const periodMs = 5000
 export class PushWindow {
   readonly #roundTrip: RecentLeast
   readonly #storing: RecentLeast
-  readonly #isFixed: boolean
-  #size: number
+  readonly #fixedSize: number | undefined
 
   /** `fixedSize` is the operator's `replica.push.window`. */
   constructor(clock: Clock, fixedSize: number | undefined) {
     this.#roundTrip = new RecentLeast(clock)
     this.#storing = new RecentLeast(clock)
-    this.#isFixed = fixedSize !== undefined
-    this.#size = fixedSize ?? 1
+    this.#fixedSize = fixedSize
   }
 
   get size(): number {
-    return this.#size
+    if (this.#fixedSize !== undefined) return this.#fixedSize
+    const intervalMs = Math.max(minIntervalMs, this.#storing.value ?? 0)
+    return Math.min(maxWindow, 1 + Math.floor((this.#roundTrip.value ?? 0) / intervalMs))
   }
 
   /** The time from a request to its response, less the time for which the leader held the request. */
   noteRoundTrip(durationMs: number): void {
-    if (this.#roundTrip.note(Math.max(0, durationMs))) this.#resize()
+    this.#roundTrip.note(Math.max(0, durationMs))
   }
 
   noteStored(durationMs: number): void {
-    if (this.#storing.note(durationMs)) this.#resize()
-  }
-
-  #resize(): void {
-    if (this.#isFixed) return
-    const intervalMs = Math.max(minIntervalMs, this.#storing.value ?? 0)
-    this.#size = Math.min(maxWindow, 1 + Math.floor((this.#roundTrip.value ?? 0) / intervalMs))
+    this.#storing.note(durationMs)
   }
 }
 
@@ -61,14 +55,12 @@ class RecentLeast {
     return least === Number.POSITIVE_INFINITY ? undefined : least
   }
 
-  /** Returns true if `value` may have changed. */
-  note(sample: number): boolean {
+  note(sample: number): void {
     const nowMs = this.#clock.monotonic()
     if (nowMs >= this.#periodEndMs) {
       this.#previous = this.#current
+      this.#current = sample
       this.#periodEndMs = nowMs + periodMs
-    } else if (sample >= this.#current) return false
-    this.#current = sample
-    return true
+    } else if (sample < this.#current) this.#current = sample
   }
 }

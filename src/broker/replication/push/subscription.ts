@@ -34,8 +34,6 @@ export class Subscription implements ChangeListener, Marked {
   maxReadOffset: Offset
   /** A read from `sentOffset` is under way, or waits for a response. */
   isReading: boolean = false
-  /** The finished read that waits for a response. The subscriber sets and clears it. */
-  unsent: ReadResult | undefined
   hasEnded: boolean = false
   queueMarks = 0
   /** The values of the last response; -1 before the first. */

@@ -73,7 +73,7 @@ export class BrokerLink {
   #connection: BrokerConnection | undefined
   #isConnecting = false
   /** Oldest first. */
-  #inFlight: readonly SentRequest[] = []
+  readonly #inFlight: SentRequest[] = []
   /** The watch of the oldest request. */
   #watch: Timer | undefined
   #holdsUntilMs = 0
@@ -126,6 +126,7 @@ export class BrokerLink {
     return true
   }
 
+  /** A field for speed: as a method it would need a new closure for each timer. */
   readonly #endHold = (): void => {
     this.#holdTimer?.cancel()
     this.#holdTimer = undefined
@@ -180,7 +181,7 @@ export class BrokerLink {
     try {
       if (acks === 0) connection.send(apis.Produce, request)
       else {
-        this.#setInFlight(this.#inFlight.concat(sent))
+        this.#addInFlight(sent)
         response = await connection.call(apis.Produce, request, { newestVersion, timeoutMs: Number.POSITIVE_INFINITY })
       }
     } catch (error) {
@@ -191,7 +192,7 @@ export class BrokerLink {
       }
       return
     } finally {
-      this.#setInFlight(this.#inFlight.filter((each) => each !== sent))
+      this.#removeInFlight(sent)
       this.#endHold()
     }
     this.#resize(sizeBytes, start, attemptMs)
@@ -222,14 +223,24 @@ export class BrokerLink {
     this.requestBytes = Math.min(maxRequestBytes, Math.max(leastBytes, fittingBytes))
   }
 
+  #addInFlight(request: SentRequest): void {
+    this.#inFlight.push(request)
+    if (this.#inFlight.length === 1) this.#watchOldest()
+  }
+
+  #removeInFlight(request: SentRequest): void {
+    const index = this.#inFlight.indexOf(request)
+    // With acks=0 no response is awaited, so the request was never added.
+    if (index < 0) return
+    this.#inFlight.splice(index, 1)
+    if (index === 0) this.#watchOldest()
+  }
+
   /** A broker answers in order. So only the oldest request is timed, and only for it are other brokers asked. */
-  #setInFlight(requests: readonly SentRequest[]): void {
-    const oldest = requests[0]
-    if (oldest !== this.#inFlight[0]) {
-      this.#watch?.cancel()
-      this.#watch = oldest && this.#startWatch(oldest)
-    }
-    this.#inFlight = requests
+  #watchOldest(): void {
+    const oldest = this.#inFlight[0]
+    this.#watch?.cancel()
+    this.#watch = oldest && this.#startWatch(oldest)
   }
 
   #startWatch({ connection, taken, timeoutMs }: SentRequest): Timer {

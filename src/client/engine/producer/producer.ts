@@ -253,7 +253,10 @@ export class Producer {
     this.#cluster.platform.timers.defer(this.#run)
   }
 
-  /** Does all that can be done without waiting. It runs once after each turn of the event loop with a change. */
+  /**
+   * Does all that can be done without waiting. It runs once after each turn of the event loop with a change.
+   * A field for speed: as a method it would need a new closure for each run.
+   */
   readonly #run = (): void => {
     if (this.#blocked.size > 0) for (const topic of [...this.#blocked]) this.#admit(topic)
     this.#isScheduled = false

@@ -127,9 +127,17 @@ export class DiskScheduler implements LogDisk {
     const { tally, platform, probe } = this.#options
     const nowMs = platform.clock.monotonic()
     const durationMs = nowMs - startedMs
+    tally.add('commitMs', durationMs)
+    tally.add('commitBytes', sizeBytes)
+    if (target === 'journal') tally.add('journalBytes', sizeBytes)
+    tally.add('diskBytes', sizeBytes)
+    tally.add('endedCommits')
     // A piece that began later and still runs was behind the commit in the disk's queue.
     const isAlone = tally.total('endedPieces') === endedPieces
-    tally.addCommit(durationMs, sizeBytes, target, isAlone)
+    if (isAlone) {
+      tally.add('aloneMs', durationMs)
+      tally.add('aloneCommits')
+    }
     probe.committedBytes.value += sizeBytes
     const reading = platform.files.isVolatile ? undefined : this.#meter.onCommit(nowMs, durationMs, isAlone)
     if (reading !== undefined) this.route.follow(reading)

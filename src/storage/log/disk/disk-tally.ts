@@ -56,20 +56,6 @@ export class DiskTally {
     this.#rows[this.#ownRowAt + columns[field]]! += amount
   }
 
-  /** Counts a commit that has ended. */
-  addCommit(durationMs: number, sizeBytes: number, target: 'journal' | 'segment', isAlone: boolean): void {
-    const rows = this.#rows
-    const at = this.#ownRowAt
-    rows[at + columns.commitMs]! += durationMs
-    rows[at + columns.commitBytes]! += sizeBytes
-    if (target === 'journal') rows[at + columns.journalBytes]! += sizeBytes
-    rows[at + columns.diskBytes]! += sizeBytes
-    rows[at + columns.endedCommits]!++
-    if (!isAlone) return
-    rows[at + columns.aloneMs]! += durationMs
-    rows[at + columns.aloneCommits]!++
-  }
-
   /** The latency of the disk without a queue; 0 before the first commit that ran alone. */
   get fastestCommitMs(): number {
     let fastestMs = 0

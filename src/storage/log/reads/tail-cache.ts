@@ -372,13 +372,16 @@ function wholeBatches(
   maxBytes: number,
   minOneBatch: boolean,
 ): { start: number; end: number } {
-  const wantsNewest = fetchOffset >= run.newestOffset
-  let position = wantsNewest ? run.newestStart : run.start
-  const wantsRest = (wantsNewest || fetchOffset <= run.firstOffset) && endOffset >= run.endOffset
-  if (wantsRest && run.end - position <= maxBytes) return { start: position, end: run.end }
+  // Two common reads need no walk over the headers: the newest batch alone, and the whole run.
+  if (endOffset >= run.endOffset) {
+    const { newestStart, end } = run
+    if (fetchOffset >= run.newestOffset && end - newestStart <= maxBytes) return { start: newestStart, end }
+    if (fetchOffset <= run.firstOffset && end - run.start <= maxBytes) return run
+  }
   const { buffer } = run.arena
   let start = -1
   let end = run.start
+  let position = fetchOffset >= run.newestOffset ? run.newestStart : run.start
   const view = new BatchView(buffer)
   while (position < run.end) {
     const { lastOffset, sizeBytes } = view.moveTo(buffer, position)
