@@ -384,17 +384,18 @@ export class Cluster {
       const pauseMs = (clock.monotonic() - startMs - expectedMs) / 20
       timer = timers.set(Math.min(maxProbePauseMs, Math.max(minProbePauseMs, pauseMs)), probe)
       void this.#view.findLostRole(nodeId, role).then((lost) => {
-        if (lost === undefined || timer === undefined) return
+        if (lost === undefined || isCancelled) return
         cancel()
         onReplaced(new KafkaClientError(`Broker ${nodeId} has not answered, and no longer ${lost}`))
         if (address !== undefined) this.#dropLinks(address)
       })
     }
     const cancel = () => {
-      timer?.cancel()
-      timer = undefined
+      isCancelled = true
+      timer.cancel()
     }
-    let timer: Timer | undefined = timers.set(expectedMs + askAnotherAfterMs, probe)
+    let isCancelled = false
+    let timer = timers.set(expectedMs + askAnotherAfterMs, probe)
     return { cancel }
   }
 

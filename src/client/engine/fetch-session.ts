@@ -54,9 +54,11 @@ export class FetchSession {
       // An unchanged position is replaced too, because the old object may keep a caller's unread batches alive.
       known.set(name, position)
     }
+    // `known` now has every position, so any further entry is a partition that is no longer fetched.
     const forgotten = known.size > positions.length ? this.#forgetAllBut(positions) : []
     const sessionEpoch = isFull ? 0 : this.#epoch
     this.#knownShape = shape
+    // `clear` allocates a new table even for an empty set.
     if (this.#failed.size > 0) this.#failed.clear()
     this.#epoch = 0
     if (isFull) return { sessionId: this.#id, sessionEpoch, changed: positions, forgotten: [] }

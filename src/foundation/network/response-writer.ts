@@ -78,6 +78,7 @@ export class ResponseWriter {
     this.#unwritten += requests.length
     this.#handedBytes += bytes
     const onSent = () => this.#onSent(requests, bytes, beganMs)
+    // One response is the usual case, and `flatMap` is slow.
     const chunks = requests.length === 1 ? chunksOf(requests[0]!) : requests.flatMap(chunksOf)
     const joined = chunks.length > 1 && bytes <= maxJoinedBytes ? [Buffer.concat(chunks, bytes)] : chunks
     if (!socket.write(joined, onSent, true)) this.#socketState = 'full'

@@ -109,6 +109,7 @@ export class LeaderLink {
       resolvesStarts ? this.#resolveStarts(connection, own) : this.#fetch(connection, own, waitMs)
     if (this.#connection?.isOpen === true) return request(this.#connection, feeds)
     return this.#connect().then(async (connection) => {
+      // Feeds may have left during the connect. With an open connection, no time has passed since the plan.
       const own = feeds.filter((feed) => this.feeds.has(feed))
       if (own.length > 0) await request(connection, own)
     })
@@ -183,6 +184,7 @@ export class LeaderLink {
     }
     const answers = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
     const untilMs = cluster.platform.clock.monotonic() + maxSilenceMs
+    // For speed: `for...of` in an async function allocates an iterator and its results.
     positions.forEach(({ feed, from, currentLeaderEpoch }) => {
       if (!this.feeds.has(feed)) return
       if (!feed.hasJustFailed) feed.endKnownUntilMs = untilMs

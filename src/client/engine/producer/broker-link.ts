@@ -268,7 +268,7 @@ export class BrokerLink {
     const nowMs = this.#cluster.awake.clock.monotonic()
     const answers = answersOf(responses)
     for (const { queue, batch } of taken) {
-      const answer = answers.get(queue.topic)?.[queue.partition]
+      const answer = answers.get(queue.topic)?.get(queue.partition)
       // As in Java's producer: an earlier attempt has stored the batch, at an offset that the broker no longer knows.
       if (answer?.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && batch.mayBeStored) {
         queue.onAcknowledged(batch, -1)
@@ -288,11 +288,11 @@ export class BrokerLink {
 }
 
 /** By topic and partition. A broker may answer in any order. */
-function answersOf(responses: ProduceResponse['responses']): Map<string, (PartitionAnswer | undefined)[]> {
-  const answers = new Map<string, PartitionAnswer[]>()
+function answersOf(responses: ProduceResponse['responses']): Map<string, Map<number, PartitionAnswer>> {
+  const answers = new Map<string, Map<number, PartitionAnswer>>()
   for (const { name, partitionResponses } of responses) {
-    const byPartition: PartitionAnswer[] = []
-    for (const answer of partitionResponses) byPartition[answer.index] = answer
+    const byPartition = new Map<number, PartitionAnswer>()
+    for (const answer of partitionResponses) byPartition.set(answer.index, answer)
     answers.set(name, byPartition)
   }
   return answers

@@ -102,8 +102,9 @@ export class PendingBatch {
   seal(stamps: Pick<BatchStamps, 'codec' | 'transactional'>, fitBytes: number): Buffer {
     if (this.#sealed !== undefined) return this.#sealed
     let sealed = this.#sealWith(stamps.codec, stamps.transactional)
-    for (let i = 0; i < fallbackCodecs.length && sealed.length > fitBytes; i++) {
-      const other = this.#sealWith(fallbackCodecs[i]!, stamps.transactional)
+    for (const codec of fallbackCodecs) {
+      if (sealed.length <= fitBytes) break
+      const other = this.#sealWith(codec, stamps.transactional)
       if (other.length < sealed.length) sealed = other
     }
     this.#sealed = sealed

@@ -333,6 +333,7 @@ export class Producer {
   #queuesByLeader(nowMs: number): Map<number, PartitionQueue[]> {
     const byLeader = new Map<number, PartitionQueue[]>()
     const unprepared: PartitionQueue[] = []
+    // For speed: `for...of` would allocate a pair for each entry.
     this.#active.forEach((topic, queue) => {
       const { isEmpty } = queue
       if (isEmpty) this.#active.delete(queue)

@@ -45,6 +45,7 @@ export const batchBits = {
   control: controlBit,
 } as const
 
+/** A DataView, or the stand-in that `bytewise` makes. */
 type Memory = Pick<DataView, 'getInt16' | 'getInt32'>
 
 const noMemory: DataView = new DataView(new ArrayBuffer(0))
@@ -82,7 +83,7 @@ export class BatchView {
   #memory: Memory = noMemory
   /** Position of the header in `#memory`. */
   #at = 0
-  #isWhole = false
+  #hasWholeHeader = false
 
   constructor(buffer: Buffer, position = 0) {
     this.#buffer = buffer
@@ -92,7 +93,7 @@ export class BatchView {
 
   /** Points this view at the batch at `position`. */
   moveTo(buffer: Buffer, position: number): this {
-    const isSameMemory = buffer === this.#buffer && this.#isWhole && hasHeader(buffer, position)
+    const isSameMemory = buffer === this.#buffer && this.#hasWholeHeader && hasHeader(buffer, position)
     this.#at += position - this.#position
     this.#buffer = buffer
     this.#position = position
@@ -102,10 +103,10 @@ export class BatchView {
 
   #locate(): void {
     const buffer = this.#buffer
-    const isWhole = hasHeader(buffer, this.#position)
-    this.#isWhole = isWhole
-    this.#memory = isWhole ? memoryOf(buffer) : bytewise(buffer)
-    this.#at = (isWhole ? buffer.byteOffset : 0) + this.#position
+    const hasWholeHeader = hasHeader(buffer, this.#position)
+    this.#hasWholeHeader = hasWholeHeader
+    this.#memory = hasWholeHeader ? memoryOf(buffer) : bytewise(buffer)
+    this.#at = (hasWholeHeader ? buffer.byteOffset : 0) + this.#position
   }
 
   get buffer(): Buffer {

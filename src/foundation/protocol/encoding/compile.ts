@@ -20,21 +20,33 @@ import type { Writer } from './writer.ts'
  * no field is looked up by name: several times faster than interpreting the declaration. The source holds names and
  * defaults from declarations, never anything from the wire. `fixed-fields.ts` writes the source for numbers and booleans.
  *
- * For `topics: array({ name: string(), partitions: arrayOf(int32()) })` in a flexible version it writes:
+ * For `topics: array({ name: string(), index: int32(), errorCode: int16() })` in a flexible version it writes, in short:
  *
  *     function readArray$topics(r) {
- *       const n = r.compactArrayLength(3)
- *       if (n < 0) r.unexpectedNullArray()
- *       r.chargeObjects(n)
+ *       const n = r.compactArrayLength(8)
  *       const a = new Array(n)
  *       for (let i = 0; i < n; i++) a[i] = read$topics(r)
  *       return a
  *     }
  *     function read$topics(r) {
+ *       const { view } = r
+ *       let at
  *       const $name = r.compactString()
- *       const $partitions = readArray$topics$partitions(r)
+ *       at = r.takeRun(6, constant0)
+ *       const $index = view.getInt32(at)
+ *       const $errorCode = view.getInt16(at + 4)
  *       r.skipTags()
- *       return { name: $name, partitions: $partitions }
+ *       return { name: $name, index: $index, errorCode: $errorCode }
+ *     }
+ *     function write$topics(w, v) {
+ *       const { name: $name = '' } = v
+ *       w.compactString($name)
+ *       const { index: $index = 0 } = v
+ *       const { errorCode: $errorCode = 0 } = v
+ *       const at = w.room(7), view = w.view
+ *       view.setInt32(at, $index)
+ *       view.setInt16(at + 4, $errorCode)
+ *       view.setInt8(at + 6, 0) // no tagged fields
  *     }
  */
 export interface Codec {
@@ -73,8 +85,8 @@ interface TaggedField {
  * A `path` names a structure within the message, and becomes a part of its functions' names. A `run` collects adjacent
  * fields of a fixed size, until another kind of field ends it.
  *
- * In the generated source, `r` is the Reader, `w` the Writer and `v` the value to write. The source for a number also needs
- * `view`, the DataView of the memory, and `at`, a variable for the position. So each reading function declares those two.
+ * In the generated source, `r` is the Reader, `w` the Writer and `v` the value to write. `view` is the DataView of the
+ * memory, and `at` the position of a run in it.
  */
 class CodecSource {
   readonly #name: string
@@ -193,7 +205,7 @@ class CodecSource {
 
   #readSource(path: string, field: Field): string {
     const type = fixedTypes[field.kind]
-    if (type !== undefined) return `(at = r.take(${type.bytes}), ${type.read('at')})`
+    if (type !== undefined) return type.read(`r.take(${type.bytes})`)
     switch (field.kind) {
       case 'struct': {
         this.addReader(path, field.fields)
@@ -223,7 +235,7 @@ class CodecSource {
       if (n < 0) ${onNull}
       ${charged ? 'r.chargeObjects(n)' : ''}
       const a = new Array(n), { view } = r
-      for (let i = 0, at; i < n; i++) a[i] = ${element}
+      for (let i = 0; i < n; i++) a[i] = ${element}
       return a
     }`)
   }

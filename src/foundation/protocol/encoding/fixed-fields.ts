@@ -10,7 +10,7 @@ import { AssertionError } from '../../base/index.ts'
 import { highHalfOf, int64OfView, tooHighInt64, tooLowInt64 } from './int64.ts'
 import type { Field } from './schema.ts'
 
-/** The functions make source code, which finds the memory in the variable `view`. */
+/** The functions make source code, which finds the memory in the variable `view`. The source of `read` evaluates `at` once. */
 export interface FixedType {
   readonly bytes: number
   read(at: string): string

@@ -58,7 +58,7 @@ export function setInt64(bytes: Uint8Array, position: number, value: number): vo
   setInt32(bytes, position + 4, value | 0)
 }
 
-/** The upper 32 bits of an int64, signed. */
+/** The upper 32 bits of an int64, signed. Most values fit in an int32, for which a shift is faster than the division. */
 export function highHalfOf(value: number): number {
   return (value | 0) === value ? value >> 31 : Math.floor(value / 0x1_0000_0000)
 }

@@ -157,6 +157,7 @@ export class Reader {
   /** Tagged fields that follow, each at least a tag and a size. */
   tagCount(): number {
     const count = this.uvarint()
+    // Nearly every struct has none, and skipping the check saves a call.
     return count === 0 ? 0 : this.#count(count, 2)
   }
 
@@ -200,7 +201,7 @@ export class Reader {
     return position
   }
 
-  /** Takes the fields one by one, so that the error names the one that is cut off. */
+  /** Takes the fields one by one, so that the error gives the size of the one that is cut off. */
   #throwCutOff(sizes: readonly number[]): never {
     for (const size of sizes) this.take(size)
     throw new AssertionError('the sizes of a run add up to its bytes')
@@ -230,6 +231,7 @@ export class Reader {
   }
 
   #elements(count: number, minElementBytes: number): number {
+    // An empty or null array has no elements to check or to count.
     if (count === 0 || count === -1) return count
     this.#elementCount += this.#count(count, minElementBytes)
     if (this.#elementCount <= this.maxElements) return count

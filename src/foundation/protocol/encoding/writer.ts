@@ -14,7 +14,7 @@ const maxCopiedBytes = 512
 const lastUuid = { text: zeroUuid, bytes: Buffer.alloc(16) }
 
 /**
- * Writes Kafka's primitive types. Small values go to one growing buffer; larger record data is put between them as the
+ * Writes Kafka's primitive types. Small values are copied into a slab. Larger record data is put between them as the
  * slices it came in, so the result is a list of chunks. A number out of its type's range is a bug and throws.
  */
 export class Writer {
@@ -25,7 +25,7 @@ export class Writer {
   #end: number
   #isFinished = false
   /** Record data to splice in, each behind so many of the message's other bytes. */
-  #inserted: { readonly chunk: Buffer; readonly at: number }[] | undefined
+  #inserted: { readonly chunk: Buffer; readonly bytesBefore: number }[] | undefined
   #insertedBytes = 0
 
   readonly #maxBytes: number
@@ -54,14 +54,14 @@ export class Writer {
     let from = this.#start
     assert(!this.#isFinished, 'a writer finishes once, because the next one takes over its slab')
     this.#isFinished = true
-    // Any later write then finds no room, and fails in `#move`.
+    // A later write then finds no room, and fails in `#move`.
     this.#end = end
     slab.usedBytes = end
     giveBackSlab(slab)
     if (this.#inserted === undefined) return end > from ? [slab.bytes.subarray(from, end)] : []
     const chunks: Buffer[] = []
-    for (const { chunk, at } of this.#inserted) {
-      const to = this.#start + at
+    for (const { chunk, bytesBefore } of this.#inserted) {
+      const to = this.#start + bytesBefore
       if (to > from) chunks.push(slab.bytes.subarray(from, to))
       chunks.push(chunk)
       from = to
@@ -73,7 +73,7 @@ export class Writer {
   /** Leaves room for the frame's length. First call on a writer, when `finishFrame` will be the last. */
   startFrame(): void {
     assert(this.size === 0, 'a frame begins with its length')
-    this.room(4)
+    this.int32(0)
   }
 
   /** `finish`, with the length of all that follows in the first four bytes. */
@@ -205,22 +205,25 @@ export class Writer {
     if (this.size > this.#maxBytes) throw new MessageTooLargeError(this.#maxBytes)
   }
 
-  /** Begins a tagged field; the result goes to `endTag`. Record data has no place inside. */
+  /**
+   * Begins a tagged field, in which record data has no place. The result goes to `endTag`. It counts from the message's start,
+   * because the message may move to another slab.
+   */
   beginTag(tag: number): number {
     this.uvarint(tag)
     return this.room(1) - this.#start
   }
 
   /** Ends a tagged field by writing its size in front of its value. */
-  endTag(sizeAt: number): void {
-    const bytes = this.#position - this.#start - sizeAt - 1
+  endTag(bytesBefore: number): void {
+    const bytes = this.#position - this.#start - bytesBefore - 1
     if (bytes <= 0x7f) {
-      this.#slab.bytes[this.#start + sizeAt] = bytes
+      this.#slab.bytes[this.#start + bytesBefore] = bytes
       return
     }
     const sizeBytes = bytes < 0x4000 ? 2 : bytes < 0x20_0000 ? 3 : bytes < 0x1000_0000 ? 4 : 5
     this.room(sizeBytes - 1)
-    const at = this.#start + sizeAt
+    const at = this.#start + bytesBefore
     this.#slab.bytes.copyWithin(at + sizeBytes, at + 1, at + 1 + bytes)
     this.#position = at
     this.uvarint(bytes)
@@ -289,7 +292,7 @@ export class Writer {
       return
     }
     this.#inserted ??= []
-    this.#inserted.push({ chunk, at: this.#position - this.#start })
+    this.#inserted.push({ chunk, bytesBefore: this.#position - this.#start })
     this.#insertedBytes += chunk.length
   }
 }
