@@ -5,6 +5,8 @@ import { type Deferred, deferred } from '../../foundation/base/index.ts'
 const maxRequests = 1000
 /** A record that the jump has made due may be fetched, handled in a transaction and committed. */
 const moreRequestsPerDelivery = 20
+/** A client that schedules another record for each one that it gets would raise the limit for as long as the jump lasts. */
+const maxRaisedRequests = 40_000
 
 /**
  * Keeps busy clients from holding up a long jump of the manual clock.
@@ -67,7 +69,8 @@ export class RequestHold implements Interceptor {
     // The jump may be waiting for a request that the broker sends to itself.
     const isOwn = context.connection.isInProcess === true || context.session.isCurrentBroker
     if (this.#requestCount === undefined || this.#isLifted || isOwn) return handle()
-    const limit = maxRequests + moreRequestsPerDelivery * Math.max(0, this.#deliveredCount() - this.#deliveredBefore)
+    const deliveries = Math.max(0, this.#deliveredCount() - this.#deliveredBefore)
+    const limit = Math.min(maxRaisedRequests, maxRequests + moreRequestsPerDelivery * deliveries)
     // No request may overtake one that is held.
     if (++this.#requestCount <= limit && this.#hold === undefined) return handle()
     this.#hold ??= deferred()

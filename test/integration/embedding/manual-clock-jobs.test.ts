@@ -127,7 +127,8 @@ test('a job for each minute runs 1,440 times in a jump of a day', { tags: 'long'
   expect([runCount, site.warnings()]).toEqual([1440, []])
 })
 
-test('a jump ends beside a job that always adds another, and says so', { tags: 'long' }, async () => {
+// About 20,000 jobs run before the worker's requests are held.
+test('a jump ends beside a job that always adds another, and says so', { tags: 'long', timeout: 300_000 }, async () => {
   await using site = await startSite()
   await site.work({}, () => site.queue.add('again', { delay: '1s' }))
   await site.queue.add('first')

@@ -47,7 +47,7 @@ test('clients are served while calls of clock.advance keep overlapping', async (
   await advancing
 })
 
-test('a client that only keeps up with a repeated record is not held, however long the jump', async () => {
+test('a client that only keeps up with a repeated record is not held in a jump of a day', async () => {
   let deliveredCount = 0
   const hold = new RequestHold({ isActive: false } as never, () => deliveredCount)
   const send = () => hold.intercept({ handle: () => 'none' } as never, {}, { connection: {}, session: {} } as never)
@@ -55,5 +55,15 @@ test('a client that only keeps up with a repeated record is not held, however lo
     for (; deliveredCount < 1440; deliveredCount++) expect([send(), send(), send()]).toEqual(['none', 'none', 'none'])
     // A client that never pauses still is.
     expect(Array.from({ length: 30_000 }, send).at(-1)).toBeInstanceOf(Promise)
+  })
+})
+
+test('a client that schedules another record for each one that it gets is held in the end', async () => {
+  let deliveredCount = 0
+  const hold = new RequestHold({ isActive: false } as never, () => deliveredCount)
+  const send = () => hold.intercept({ handle: () => 'none' } as never, {}, { connection: {}, session: {} } as never)
+  await hold.during(async () => {
+    while (send() === 'none' && deliveredCount < 100_000) deliveredCount++
+    expect(deliveredCount).toBe(40_000)
   })
 })
