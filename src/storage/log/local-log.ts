@@ -83,7 +83,7 @@ export class LocalLog implements PartitionLog {
   readonly #flusher: Flusher
   readonly #health: LogHealth
   readonly #remover: LogRemover
-  #cutTransactions: readonly CutTransaction[] | undefined
+  cutTransactions: readonly CutTransaction[] | undefined
   /** Undefined for a log that was never tiered. */
   usedTiering: LogTiering | undefined
   isCatchingUp: boolean = false
@@ -101,7 +101,7 @@ export class LocalLog implements PartitionLog {
     this.topicId = options.topicId
     this.partition = options.partition
     this.#config = options.config
-    this.#cutTransactions = options.cutTransactions
+    this.cutTransactions = options.cutTransactions
     this.#logState = new LogState(loaded.epochs, loaded.producers)
     const endOffset = loaded.segments.at(-1)?.endOffset ?? loaded.logStartOffset
     // A crash in a truncation leaves the checkpoint above the log end. The next records would pass for compacted.
@@ -398,11 +398,11 @@ export class LocalLog implements PartitionLog {
 
   assignEpochStart(leaderEpoch: LeaderEpoch): void {
     if (leaderEpoch > this.latestEpoch) this.#logState.epochs.assign(leaderEpoch, this.logEndOffset)
-    if (this.#cutTransactions !== undefined) this.#leaderAppends.endCutTransactions(this.#cutTransactions, leaderEpoch)
+    if (this.cutTransactions !== undefined) this.#leaderAppends.endCutTransactions(this.cutTransactions, leaderEpoch)
   }
 
   forgetCutTransactions(): void {
-    this.#cutTransactions = undefined
+    this.cutTransactions = undefined
   }
 
   endOffsetForEpoch(leaderEpoch: LeaderEpoch): { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset } {

@@ -130,6 +130,8 @@ export class FakeLog implements PartitionLog {
     return undefined
   }
 
+  forgetCutTransactions(): void {}
+
   assignEpochStart(leaderEpoch: LeaderEpoch): void {
     this.latestEpoch = leaderEpoch
   }

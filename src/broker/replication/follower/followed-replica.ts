@@ -150,6 +150,8 @@ export class FollowedReplica {
     if (!partition.appendFetched(this.leaderEpoch, records, highWatermark)) return undefined
     this.leaderHighWatermark = highWatermark
     this.isCaughtUp = highWatermark <= log.logEndOffset
+    // This can't wait until the replica is in the ISR, because a reassignment makes it the leader in the same step.
+    if (this.isCaughtUp) log.forgetCutTransactions()
     if (logStartOffset > log.logStartOffset) return { kind: 'log-start', done: this.followLogStart(logStartOffset) }
     partition.onLogStartReached()
     return undefined

@@ -58,10 +58,10 @@ export class ReplicaIntegrity {
     for (const { marks } of marked) marks.clearDoubt(name)
     const log = this.#openIn(name)?.replicas.log(name)
     // A guess of 'abort' would hit a transaction that is still open. A leader needs its notes until its markers are synced.
-    if (isFollower) {
-      for (const { marks } of marked) marks.forgetCutTransactions(name)
-      log?.forgetCutTransactions()
-    }
+    if (isFollower) log?.forgetCutTransactions()
+    // A leader may have caught up as a follower just before. Its stored notes must not come back at the next start.
+    const isForgotten = log === undefined ? isFollower : log.cutTransactions === undefined
+    if (isForgotten) for (const { marks } of marked) marks.forgetCutTransactions(name)
     for (const directory of marked.filter(({ isOnline }) => isOnline)) {
       if (log !== undefined && repaired.includes(directory))
         await directory.guard(() => releaseDamaged(this.#environment, directory.path, name, log))

@@ -69,3 +69,29 @@ test('a replica that is elected without the lost marker ends the transaction, wh
   await cluster.simulation.runFor(500)
   expect([log().lastStableOffset, endings().length]).toEqual([3, 1])
 })
+
+test('a follower that a reassignment makes the leader as it joins the ISR does not abort the transaction', async () => {
+  const { cluster, mayEnd, ended, loseEnd, log, untilThreeLeads, endings } = await withOpenTransaction()
+  await loseEnd()
+  await cluster.until(() => cluster.partition('orders').isr.length === 1)
+  const { network } = cluster.simulation
+  network.partition(['n2'], ['n3'])
+  await cluster.serve([3])
+  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
+  await cluster.withClient(1, (client) =>
+    client.request(apis.AlterPartitionReassignments, 0, { timeoutMs: 20_000, topics }),
+  )
+  network.healAll()
+  await untilThreeLeads()
+  await cluster.simulation.runFor(500)
+  expect([log().lastStableOffset, endings()]).toEqual([1, []])
+
+  await cluster.stop([3])
+  await cluster.serve([3])
+  await untilThreeLeads()
+  await cluster.simulation.runFor(500)
+  expect([log().lastStableOffset, endings()]).toEqual([1, []])
+  mayEnd.resolve()
+  await cluster.simulation.run(ended)
+  await cluster.until(() => log().lastStableOffset === log().logEndOffset)
+})
