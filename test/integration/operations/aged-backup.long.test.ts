@@ -13,12 +13,12 @@ const heapMb = Math.ceil(40 + 216e-6 * sliceCount)
 const partitions = 12
 const timeoutMs = 120_000 + 2 * sliceCount
 
-async function rookery(...args: string[]) {
+async function rookery(args: string[], expectedExitCode = 0) {
   // V8 collects without a pause if the young generation is larger than the room in the old one.
   const limits = [`--max-old-space-size=${heapMb}`, '--max-semi-space-size=4']
   const program = startProgram(process.execPath, [...limits, rookeryMain, ...args, '--json'])
   const { exitCode, stdout, output } = await program.ended(timeoutMs)
-  expect(exitCode, output).toBe(0)
+  expect(exitCode, output).toBe(expectedExitCode)
   return JSON.parse(stdout)
 }
 
@@ -29,8 +29,8 @@ test(
     await using source = await startBroker({ topics: [{ name: 'orders', partitions }] })
     await using kafka = await connect({ bootstrapServers: source.brokers })
     for (let partition = 0; partition < partitions; partition++) await kafka.send('orders', { partition, value: 1 })
-    const backUp = () => rookery('backup', '--to', store.path, '-b', `${source.brokers}`)
-    await backUp()
+    const backUp = ['backup', '--to', store.path, '-b', `${source.brokers}`]
+    await rookery(backUp)
     const endOffset = Math.ceil(sliceCount / partitions)
     const padded = (offset: number) => `${offset}`.padStart(20, '0')
     for (const path of globSync(join(store.path, '**/*.slice'))) {
@@ -41,15 +41,16 @@ test(
         writeFileSync(next, Buffer.concat([batch, footerOf([batch], 0)]))
       }
     }
-    expect(await rookery('backup', 'verify', '--from', store.path)).toMatchObject({
+    expect(await rookery(['backup', 'verify', '--from', store.path])).toMatchObject({
       slices: endOffset * partitions,
       problems: [],
     })
     await using target = await startBroker()
-    const restored = await rookery('restore', '--from', store.path, '-b', `${target.brokers}`)
+    const restored = await rookery(['restore', '--from', store.path, '-b', `${target.brokers}`])
     expect(restored.partitions).toMatchObject(Array.from({ length: partitions }, () => ({ endOffset })))
-    // The source lacks the added records, so this also begins a new generation of each partition.
-    expect(await backUp()).toMatchObject({ failedTopics: [], expiryError: null })
+    // The source lacks the added records, so this reports them as lost, and begins a new generation of each partition.
+    const lostPartitions = Array.from({ length: partitions }, () => ({ mayBePurged: false }))
+    expect(await rookery(backUp, 1)).toMatchObject({ failedTopics: [], lostPartitions, expiryError: null })
   },
   3 * timeoutMs,
 )
