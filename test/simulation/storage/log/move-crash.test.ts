@@ -67,12 +67,14 @@ function homesOf(logs: LogManager): string[] {
     .map(({ path }) => path)
 }
 
-/** In each directory, what folders of partitions there are. */
+/** In each directory, what folders of partitions there are. A power loss during a roll also sets torn records aside. */
 async function foldersOf(files: Files): Promise<string[]> {
   const found: string[] = []
   for (const path of paths) {
     for (const { name, kind } of (await files.list(path)) ?? []) {
-      if (kind === 'directory') found.push(`${path}/${name.replace(/\.[^.]+-(future|delete)$/, '.$1')}`)
+      if (name === 'cut-records') {
+        for (const cut of (await files.list(`${path}/${name}`))!) expect(cut.name).toMatch(/-torn$/)
+      } else if (kind === 'directory') found.push(`${path}/${name.replace(/\.[^.]+-(future|delete)$/, '.$1')}`)
     }
   }
   return found
