@@ -69,6 +69,6 @@ function failoverTable(): string {
   const equal = `${waitOf('rookery-sessions', 'equal-leader')} and ${waitOf('kafka-kraft', 'equal-leader')}`
   return (
     `${table}\n\nThese are medians for ${release}, with the benchmark's own producer, which keeps asking for the new leader. With Raft, Rookery notices a dead process at once. The others wait for their session timeout. ` +
-    `Rookery and Kafka with KRaft are about equally fast if both wait for a session timeout of 3 s: ${equal}.`
+    `If both are set to wait for a session timeout of 3 s, Rookery and Kafka with KRaft are about equally fast. They take ${equal}.`
   )
 }
