@@ -46,6 +46,11 @@ function kafkaResultOf(each: Case) {
 
 /** Leaves out what depends on a race inside the client, with either broker. */
 function steadyTextOf({ client, refusal, position }: Case, { outcomes, stored }: Result, isKafka = false): string {
+  // librdkafka remembers a denial, and fails the next send by itself, unless it has happened to refresh its metadata since.
+  const hasRefreshed = client === 'librdkafka' && refusal === 'denied' && outcomes.at(-1)![1] === 'ok'
+  if (hasRefreshed && stored.at(-1) === 'next') {
+    return textOf({ outcomes: outcomes.with(-1, ['next', 'TOPIC_AUTHORIZATION_FAILED']), stored: stored.slice(0, -1) })
+  }
   // Rookery keeps a producer's first batches in order, whichever is retried first.
   const mayRace = refusal === 'unknown-topic' || (refusal === 'too-few-replicas' && (isKafka || position === 'later'))
   if (!mayRace) return textOf({ outcomes, stored })
