@@ -13,7 +13,7 @@ const maxRaisedRequests = 40_000
  *
  * After each step, `advance` waits until the broker is quiet. A client that sends without a pause never lets it be, and a
  * consumer that joins again after every session timeout adds a step for each 45 s. So after `maxRequests`, new requests wait
- * for the jump's end. A consumer that only keeps up with scheduled records is not held, because each of those raises the limit.
+ * for the jump's end. Each scheduled record raises that limit, up to `maxRaisedRequests`, so that a consumer can keep up with them.
  * Whenever the jump stands still for workers, all clients are served, because a handler may use any of them.
  */
 export class RequestHold implements Interceptor {
