@@ -30,7 +30,7 @@ import { findRemovedRanges } from './integrity/removed-segments.ts'
 import { contentOf, rewrite } from './integrity/rewrite.ts'
 import { epochFault, hasWrongEpoch } from './integrity/segment-check.ts'
 import { judge, stopsAtWrongEpoch, type Verdict } from './integrity/verdicts.ts'
-import type { LoadOptions } from './load-options.ts'
+import type { LoadOptions, SegmentRecords } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
 import { replayProducers } from './producers/producer-replay.ts'
 import { ProducerState } from './producers/producer-state.ts'
@@ -139,8 +139,7 @@ async function inspect(options: LoadOptions, listed: PartitionFiles, all: readon
   const recovered = segments.length === 0 ? [] : await resumeOrInspect(options, log, segments, epochs)
   const last = recovered.at(-1)
   const kept = last === undefined ? segments : segments.slice(0, segments.indexOf(last.segment) + 1)
-  // A damaged marker leaves the local start unknown.
-  const records = kept.length === 0 || marker === 'damaged' ? undefined : options.segmentRecords
+  const records = kept[0] && usableRecords(options, marker, storedEpochs, kept[0])
   const removed = records === undefined ? [] : await findRemovedRanges(log, kept, records, isInCluster)
   if (removed.length > 0 && judge({ finding: 'removed segments' }, isInCluster) === 'damaged') {
     const endOffset = last?.found.endOffset ?? kept.at(-1)!.endOffset
@@ -148,6 +147,22 @@ async function inspect(options: LoadOptions, listed: PartitionFiles, all: readon
     throw new RemovedSegmentsError(directory, { removed, endOffset, epochs: withBatches })
   }
   return { log, listed, marker, storedEpochs, epochs, deleted, segments, orphans, recovered, removed }
+}
+
+/**
+ * Uploaded records need no segment, but their slices count only by their leader epochs. A replica that has lost both the marker
+ * and those epochs could not serve them. So in a cluster they count as removed, and the replica copies its log again.
+ */
+function usableRecords(
+  { environment, segmentRecords }: LoadOptions,
+  marker: Inspection['marker'],
+  storedEpochs: readonly EpochEntry[],
+  first: Segment,
+): SegmentRecords | undefined {
+  const hasEpochs = typeof marker === 'object' || (storedEpochs[0]?.startOffset ?? Infinity) < first.baseOffset
+  if (environment.isInCluster && !hasEpochs) return segmentRecords && { ...segmentRecords, uploadedOffset: undefined }
+  // A damaged marker leaves the local start unknown.
+  return marker === 'damaged' ? undefined : segmentRecords
 }
 
 async function apply(options: LoadOptions, inspection: Inspection): Promise<LoadedLog> {
@@ -161,8 +176,7 @@ async function apply(options: LoadOptions, inspection: Inspection): Promise<Load
     environment.logger.warn({ directory, lost: removedText(inspection.removed) }, 'segment is missing')
   const sound = marker === 'damaged' ? undefined : marker
   const foundOffset = listed.segments[0] ?? -1
-  let tiering =
-    segments[0] && loadedTiering(marker, options.logStartOffset, storedEpochs, segments[0].baseOffset, foundOffset)
+  let tiering = segments[0] && loadedTiering(options, marker, storedEpochs, segments[0].baseOffset, foundOffset)
   if (segments.length === 0) await options.doubt('files-missing', 0)
   if (segments.length === 0 && marker !== undefined) await removeMarker(environment, directory)
   if (segments.length === 0 && options.logStartOffset <= 0) {

@@ -89,12 +89,13 @@ export async function loadMarker({ environment, directory }: LoadOptions): Promi
 
 /**
  * Undefined for a log that starts in its segments. Without a marker, stored epochs below the first segment keep the log start
- * until the topic's settings are known. A log start that was raised on a guess would delete the uploaded records.
+ * until the topic's settings are known. A log start that was raised on a guess would delete the uploaded records. If the epochs
+ * are lost too, a replica copies its log again. A single node cannot, so there the mark of its upload keeps the log start.
  * `foundOffset` is that of the first segment before this start removed any.
  */
 export function loadedTiering(
+  { environment, logStartOffset: storedLogStart, segmentRecords }: LoadOptions,
   marker: TieringMarker | 'damaged' | undefined,
-  storedLogStart: Offset | -1,
   storedEpochs: readonly EpochEntry[],
   firstSegmentOffset: Offset,
   foundOffset: Offset,
@@ -109,6 +110,8 @@ export function loadedTiering(
   }
   const epochsStart = storedEpochs[0]?.startOffset
   const logStartOffset = storedLogStart < 0 ? (epochsStart ?? 0) : storedLogStart
-  const reachesBelow = epochsStart !== undefined && Math.max(logStartOffset, epochsStart) < firstSegmentOffset
+  const wasUploaded = !environment.isInCluster && (segmentRecords?.uploadedOffset ?? -1) >= firstSegmentOffset
+  const historyStart = epochsStart ?? (wasUploaded ? 0 : firstSegmentOffset)
+  const reachesBelow = Math.max(logStartOffset, historyStart) < firstSegmentOffset
   return marker === 'damaged' || reachesBelow ? { generation: undefined, logStartOffset } : undefined
 }

@@ -79,7 +79,7 @@ class FakeRemote implements RemoteLog {
   }
 }
 
-function node(seed = 1, brokerKeys: Keys = {}) {
+function node(seed = 1, brokerKeys: Keys = {}, quorum = inCluster) {
   const simulation = createSimulation({ seed })
   const host = simulation.host('a')
   const remote = new FakeRemote()
@@ -95,7 +95,7 @@ function node(seed = 1, brokerKeys: Keys = {}) {
   }
   const open = async (keys: Keys, isAttached = true) => {
     const files = watchedFiles(host.platform.files, (change) => changes.push(change))
-    const logs = await run(openLogs({ ...host.platform, files }, { keys: { ...inCluster, ...brokerKeys } }))
+    const logs = await run(openLogs({ ...host.platform, files }, { keys: { ...quorum, ...brokerKeys } }))
     const log = await run(openLog(logs, keys))
     if (isAttached) await run(log.tiering.attachRemote(remote, Number(keys['remote.storage.generation'])))
     return { logs, log }
@@ -399,6 +399,31 @@ describe('the log start of a tiered log', () => {
       await expectWhole(reopened.log)
       await run(reopened.logs.close())
     }
+  })
+
+  describe('whose marker and leader epochs are both lost', () => {
+    async function withoutBoth(quorum: Keys) {
+      const scene = node(1, {}, quorum)
+      const { logs } = await scene.openShortened()
+      await scene.run(logs.close())
+      for (const name of ['tiering-checkpoint', 'leader-epoch-checkpoint'])
+        await scene.run(scene.host.platform.files.remove(`${folder}/${name}`))
+      return scene
+    }
+
+    test('does not rise in a cluster: the replica counts as damaged', async () => {
+      const { open } = await withoutBoth(inCluster)
+      await expect(open(keepsLittle)).rejects.toThrow('lacks offsets 0 to 29')
+    })
+
+    test('stays on a single node', async () => {
+      const { open, run } = await withoutBoth({})
+      for (let start = 0; start < 2; start++) {
+        const { logs, log } = await open(keepsLittle)
+        expect([log.logStartOffset, log.localStartOffset]).toEqual([0, 30])
+        await run(logs.close())
+      }
+    })
   })
 
   test('stays at a segment after it has passed the local start', async () => {
