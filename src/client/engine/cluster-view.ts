@@ -190,7 +190,8 @@ export class ClusterView {
 
   /**
    * A broker that is cut off may cause no failure at all: it names itself as leader, and has no new records. So a second
-   * broker is asked now and then, in the background. If it lists other brokers, all are compared.
+   * broker is asked now and then, in the background. If it lists other brokers, all are compared. A broker that was fenced
+   * before its cut lists only the others, as they do. So after a failure all are also compared if the broker that is asked is not listed.
    */
   crossCheck(cause: keyof typeof crossCheckMs): void {
     const nowMs = this.#host.clock.monotonic()
@@ -203,8 +204,11 @@ export class ClusterView {
     if (others.length === 0) return
     const check = async () => {
       const connection = await this.#host.connection(others[this.#probeCount++ % others.length]!)
-      const { brokers } = await askMetadata(connection, [], false)
-      if (brokers.length !== this.brokers.size || !brokers.every(({ nodeId }) => this.brokers.has(nodeId)))
+      const metadata = await askMetadata(connection, [], false)
+      const { brokers } = metadata
+      const { current } = this.metadataBrokers
+      const differs = brokers.length !== this.brokers.size || !brokers.every(({ nodeId }) => this.brokers.has(nodeId))
+      if (differs || (cause === 'failure' && current !== undefined && !lists(metadata, current.address)))
         await this.#compareViews([], listingSilenceMs)
     }
     check().catch(() => undefined) // the calls that need these brokers report their faults

@@ -23,6 +23,8 @@ const foundSeeds: readonly string[] = [
   '--swarm --from 13660301',
   '--swarm --from 13710150',
   '--swarm --from 13750113',
+  '--swarm --from 13800088',
+  '--swarm --from 13800352',
   '--procedures --from 13650120',
   '--disasters --from 13640040',
   '--disasters --from 13640297',

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { createTopic } from '../../../../src/client/api/topics.ts'
 import { Cluster, ensureTopic, UnconfirmedViewError } from '../../../../src/client/engine/index.ts'
+import { apis } from '../../../../src/foundation/protocol/index.ts'
+import { intercept } from '../../client/api/producer-scene.ts'
 import { onStage } from './stage.ts'
 
 test('of two halves of a cluster, only the one with the controller confirms its view', () =>
@@ -29,3 +31,15 @@ test.for([
     expect(s.topic('new')).toBeDefined()
   }),
 )
+
+test('a queue finds its new topic, although the broker that it asks was fenced and then cut off', () =>
+  onStage({}, async (s) => {
+    s.cutOff(2)
+    await s.wait(20_000)
+    intercept(apis.Metadata, async (_, pass) => {
+      const metadata = await pass()
+      return { ...metadata, brokers: metadata.brokers.filter(({ nodeId }) => nodeId !== 2) }
+    })
+    const options = { platform: s.platform, bootstrapServers: 'n2', timeoutMs: 8000, isService: true }
+    expect((await ensureTopic(await Cluster.connect(options), 'new', {})).get('cleanup.policy')).toBe('delete')
+  }))
