@@ -13,7 +13,7 @@ import {
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
-import { expectNoError, RequestRefusedError } from '../errors.ts'
+import { expectNoError, RequestRefusedError, UnknownTopicError } from '../errors.ts'
 import { BrokerLink, type TakenBatch } from './broker-link.ts'
 import type { PartitionQueue, ProducerIdentity, Room } from './partition-queue.ts'
 import { type OutgoingRecord, promiseBytes, type SentRecord, type Settle } from './pending-batch.ts'
@@ -168,7 +168,7 @@ export class Producer {
   /** Fails every unfinished record with `error`, and all later ones. */
   abandon(error: unknown): void {
     this.#abandoned ??= { error }
-    for (const topic of this.#blocked) this.#failWaiting(topic, Number.POSITIVE_INFINITY, () => error)
+    for (const topic of this.#blocked) this.#failWaiting(topic, () => ({ error }))
     for (const queue of this.#active.keys()) queue.failUpTo(Number.POSITIVE_INFINITY, error)
     this.#schedule()
   }
@@ -240,10 +240,12 @@ export class Producer {
     call.sizeBytes = 0
   }
 
-  #failWaiting({ waiting }: TopicQueue, sinceMs: number, errorOf: (call: WaitingCall) => unknown): void {
-    while (waiting.length > 0 && waiting.front()!.sinceMs <= sinceMs) {
-      const call = waiting.popFront()!
-      this.#endWaiting(call, { error: errorOf(call) })
+  /** Fails the oldest calls, up to the first for which `failureOf` has no failure. */
+  #failWaiting({ waiting }: TopicQueue, failureOf: (call: WaitingCall) => { error: unknown } | undefined): void {
+    while (waiting.length > 0) {
+      const failure = failureOf(waiting.front()!)
+      if (failure === undefined) return
+      this.#endWaiting(waiting.popFront()!, failure)
     }
   }
 
@@ -321,7 +323,10 @@ export class Producer {
 
   #loadForWaiting(topic: TopicQueue): void {
     const onFailure = (error: unknown) => {
-      if (topic.metadata === undefined) this.#failWaiting(topic, Number.POSITIVE_INFINITY, () => error)
+      if (topic.metadata !== undefined) return
+      // The topic may have been created between the question and a later call, which therefore asks again.
+      const untilMs = error instanceof UnknownTopicError ? topic.loadedAtMs : Number.POSITIVE_INFINITY
+      this.#failWaiting(topic, (call) => (call.calledAtMs <= untilMs ? { error } : undefined))
     }
     void topic
       .load()
@@ -521,7 +526,10 @@ export class Producer {
     this.#sweepTimer = undefined
     for (const topic of this.#blocked) {
       const waitsForRoom = topic.metadata !== undefined && topic.waiting.front()?.record !== undefined
-      if (!waitsForRoom || !isDraining) this.#failWaiting(topic, expiredMs, (call) => this.#expiryOf(topic, call))
+      if (waitsForRoom && isDraining) continue
+      this.#failWaiting(topic, (call) =>
+        call.sinceMs <= expiredMs ? { error: this.#expiryOf(topic, call) } : undefined,
+      )
     }
     for (const [queue, topic] of this.#active) {
       queue.closeOpenBatch(nowMs - timeoutMs / 30)

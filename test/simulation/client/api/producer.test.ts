@@ -486,3 +486,22 @@ describe('a send in a transaction that is not awaited', () => {
     expect([await run(outcomeOf(failing)), await unhandled()]).toEqual(['UNKNOWN_TOPIC_OR_PARTITION false', []])
   })
 })
+
+test('a send finds a topic that was created while an earlier send was being told that it is missing', async () => {
+  const { kafka, connect, run, sleep } = await startScene(1)
+  const other = await connect()
+  let later: Promise<string> | undefined
+  // The client asks for these settings last, to learn whether the broker creates topics.
+  intercept(apis.DescribeConfigs, async () => {
+    await other.createTopic('late')
+    later = outcomeOf(kafka.send('late', { value: 2 }))
+    await sleep(10)
+    return { results: [] }
+  })
+  intercept(apis.Metadata, async (request, pass) => {
+    request.allowAutoTopicCreation = false
+    return await pass()
+  })
+  expect(await run(outcomeOf(kafka.send('late', { value: 1 })))).toBe('TOPIC_UNKNOWN false')
+  expect(await run(later!)).toBe('ok')
+})
