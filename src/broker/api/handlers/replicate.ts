@@ -20,9 +20,7 @@ export const replicate = defineApi({
   handle(request, context: DataContext) {
     const { connection, services } = context
     const { thread, threadCount } = request
-    if (request.checksum !== -1 && request.checksum !== requestChecksum(request)) {
-      return { body: failure(ErrorCode.CORRUPT_MESSAGE) }
-    }
+    if (request.checksum !== requestChecksum(request)) return { body: failure(ErrorCode.CORRUPT_MESSAGE) }
     if (connection.signal.aborted) return { body: failure(ErrorCode.BROKER_NOT_AVAILABLE) }
     if (threadCount !== pushThreadCountOf(context) || thread < 0 || thread >= threadCount) {
       return { body: failure(ErrorCode.INVALID_REQUEST) }

@@ -4,7 +4,15 @@ import { InSyncReplicas } from '../../../../src/broker/replication/leader/in-syn
 import { PushReceiver } from '../../../../src/broker/replication/push/push-receiver.ts'
 import { PushSender } from '../../../../src/broker/replication/push/push-sender.ts'
 import type { Uuid } from '../../../../src/foundation/base/index.ts'
-import { apis, buildBatch, ErrorCode, type MessageInput, ownApis } from '../../../../src/foundation/protocol/index.ts'
+import {
+  apis,
+  buildBatch,
+  ErrorCode,
+  type MessageInput,
+  ownApis,
+  type ReplicateRequest,
+  requestChecksum,
+} from '../../../../src/foundation/protocol/index.ts'
 import { StorageError } from '../../../../src/storage/log/index.ts'
 import { LocalLog } from '../../../../src/storage/log/local-log.ts'
 import { type QuietCluster, SessionConsumer, startQuietCluster } from '../../simulator/cluster/quiet-cluster.ts'
@@ -334,7 +342,8 @@ type Request = MessageInput<typeof ownApis.Replicate.request>
 function requestOf(changes: Partial<Request>): Request {
   const limits = { window: 4, maxWaitMs: 500, maxBytes: 2500, partitionMaxBytes: 1 }
   const news = { doneBytes: 0, ended: [], subscriptions: [], progress: [] }
-  return { replicaId: 2, replicaEpoch: -1, thread: 0, threadCount: 1, ...limits, ...news, ...changes }
+  const request = { replicaId: 2, replicaEpoch: -1, thread: 0, threadCount: 1, ...limits, ...news, ...changes }
+  return { ...request, checksum: requestChecksum(request as ReplicateRequest) }
 }
 
 describe('a leader with six batches of 1 KB, whose follower is played by the test', () => {

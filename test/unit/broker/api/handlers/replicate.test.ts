@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { DataContext } from '../../../../../src/broker/api/api.ts'
 import { replicate } from '../../../../../src/broker/api/handlers/replicate.ts'
-import { ErrorCode } from '../../../../../src/foundation/protocol/index.ts'
+import { ErrorCode, requestChecksum } from '../../../../../src/foundation/protocol/index.ts'
 
 /** Sends one request, and lets `meanwhile` change the follower's rights while the request waits for `chunks`. */
 async function push(chunks: Buffer[], meanwhile: (rights: { mayReplicate: boolean; leftMs: number }) => void) {
@@ -28,7 +28,8 @@ async function push(chunks: Buffer[], meanwhile: (rights: { mayReplicate: boolea
       authorizer: { permissionsOf: () => ({ has: () => rights.mayReplicate }) },
     },
   } as unknown as DataContext
-  const request = { thread: 0, threadCount: 1, checksum: -1, maxBytes: 1000 }
+  const fields = { thread: 0, threadCount: 1, maxBytes: 1000, ended: [], subscriptions: [], progress: [] }
+  const request = { ...fields, checksum: requestChecksum(fields as never) }
   const { body } = (await replicate.handle(request, context as never)) as {
     body: { errorCode: number; partitions: [] }
   }
