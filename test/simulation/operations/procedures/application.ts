@@ -189,6 +189,12 @@ export class Application {
       await queue.add(value, { delay: delayMs })
       judge.onAcknowledged(value, { state: 'schedules', topic: 'jobs', dueMs: clock.now() + delayMs })
     }
+    const hurry = async () => {
+      const [value, dueMs] = [this.#valueOf('delayed'), clock.now()]
+      const { id } = await queue.add(value, { delay: hourMs })
+      if (!(await queue.runNow(id))) throw new Error(`runNow did not find ${value}`)
+      judge.onAcknowledged(value, { state: 'schedules', topic: 'jobs', dueMs })
+    }
     const addUnique = async () => {
       const id = this.#valueOf('unique')
       await queue.add(id, { id, unique })
@@ -215,7 +221,7 @@ export class Application {
       () => transact(false),
       () => Promise.all(['plain', 'plain', 'flaky'].map((kind) => this.#addJob(client, kind))),
       () => Promise.all(['flaky', 'bad', 'mended'].map((kind) => this.#addJob(client, kind))),
-      () => Promise.all([delay(), cancel()]),
+      () => Promise.all([delay(), cancel(), hurry()]),
       () => Promise.all([addUnique(), addTracked()]),
       addOld,
     ]
