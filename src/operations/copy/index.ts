@@ -109,6 +109,7 @@ export {
   setMirrorState,
   setTopicSettings,
   sourceIdOf,
+  targetFaultOf,
   topicPartitionsOf,
   weakeningsOf,
 } from './target-topics.ts'
