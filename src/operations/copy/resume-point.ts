@@ -97,8 +97,7 @@ export async function findResumePoints(
       const fetchOffset = since < 0 ? end : Math.max(start, since)
       found.set(name, { sink: position, fetchOffset, lastEpoch: -1, startOffset: fetchOffset, sourceEndOffset: end })
     } catch (error) {
-      if (!(error instanceof Error)) throw error
-      found.set(name, error)
+      found.set(name, error as Error)
     }
   })
   return found
