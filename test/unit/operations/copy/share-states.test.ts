@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
-import type { Cluster } from '../../../../src/client/engine/index.ts'
+import { type Cluster, RequestRefusedError } from '../../../../src/client/engine/index.ts'
 import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
+import { translatedJobs } from '../../../../src/operations/copy/share-groups.ts'
 import { ShareStates } from '../../../../src/operations/copy/share-states.ts'
 
 const topicPartition = { topic: 'jobs', partition: 0 }
@@ -37,4 +38,38 @@ test('the state of a share group is written to a partition that has had several 
   expect(
     await new ShareStates(resetCoordinator()).write('workers', { ...topicPartition, startOffset: 5, states }),
   ).toBe(true)
+})
+
+test('a user who was denied does not ask again, and another refusal is thrown', async () => {
+  const asked: number[] = []
+  const refusing = (errorCode: number) => {
+    const broker = async () => {
+      asked.push(errorCode)
+      throw new RequestRefusedError('State', errorCode)
+    }
+    return new ShareStates({ ...resetCoordinator(), broker } as unknown as Cluster)
+  }
+  const denied = refusing(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+  for (const groupId of ['first', 'second']) expect(await denied.read(groupId, topicPartition)).toBeNull()
+  expect(asked).toHaveLength(1)
+  await expect(refusing(ErrorCode.INVALID_REQUEST).read('workers', topicPartition)).rejects.toThrow('INVALID_REQUEST')
+})
+
+test('the brokers are tried in turn for a group id that fits into no request for a coordinator', async () => {
+  const sound = resetCoordinator()
+  const cluster = {
+    ...sound,
+    addresses: new Map([
+      [3, {}],
+      [2, {}],
+    ]),
+    retrying: (work: () => Promise<unknown>) => work().catch(work),
+    broker: async (nodeId: number) =>
+      nodeId === 3 ? sound.broker(nodeId) : Promise.reject(new RequestRefusedError('State', ErrorCode.NOT_COORDINATOR)),
+  } as unknown as Cluster
+  expect(await new ShareStates(cluster).read('g'.repeat(32_767), topicPartition)).toMatchObject({ startOffset: 5 })
+})
+
+test('a share group gets no position in a partition that was not copied', () => {
+  expect(translatedJobs({ ...topicPartition, startOffset: 5, states: [] }, () => undefined)).toBeUndefined()
 })
