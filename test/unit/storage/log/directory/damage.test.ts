@@ -308,3 +308,10 @@ test('a lost segment shows although a compaction of a later one was interrupted'
   await start()
   expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 10 })
 })
+
+test('the scrubber finds damage in a closed segment on a file system without direct reads', async () => {
+  host.disk.hasDirectReads = false
+  host.disk.flipBit(fileOf('log'), 3 * batchBytes + 100)
+  await simulation.run(logs.scrub())
+  expect(logs.directories()[0]!.damaged).toMatchObject([{ message: expect.stringContaining(`byte ${3 * batchBytes}`) }])
+})

@@ -1,6 +1,9 @@
+import { vi } from 'vitest'
 import type { Uuid } from '../../../../../src/foundation/base/index.ts'
+import { FileError } from '../../../../../src/foundation/platform/index.ts'
 import { type Logger, silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import type { LogManager, PartitionLog } from '../../../../../src/storage/log/index.ts'
+import { LogDirectory } from '../../../../../src/storage/log/directory/log-directory.ts'
+import { type LogManager, type PartitionLog, StorageError } from '../../../../../src/storage/log/index.ts'
 import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import {
   appended,
@@ -23,6 +26,8 @@ export class DiskStage {
   readonly disk = this.host.disk
   readonly warnings: string[] = []
   logs!: LogManager
+  /** The manager's own, in the order of `log.dirs`. */
+  directories: LogDirectory[] = []
   #options: OpenOptions = {}
 
   static async start(options: OpenOptions = {}): Promise<DiskStage> {
@@ -34,7 +39,9 @@ export class DiskStage {
     const warn = (_fields: object, message: string) => void this.warnings.push(message)
     const logger: Logger = { ...silentLogger, debug() {}, info() {}, warn, error: warn, child: () => logger }
     if (!this.host.isUp) this.host.restart()
+    using load = vi.spyOn(LogDirectory.prototype, 'load')
     this.logs = await this.run(openLogs(this.host.platform, { logger, ...options }))
+    this.directories = [...load.mock.contexts] as LogDirectory[]
     return this
   }
 
@@ -67,6 +74,19 @@ export class DiskStage {
   /** Every write to such a path fails, until the result is called. */
   fill(path = /./): () => void {
     return this.disk.failNext({ operation: 'write', code: 'ENOSPC', path, times: Number.POSITIVE_INFINITY })
+  }
+
+  /** Takes a directory offline, as a failed write does. The disk itself stays sound. */
+  failDirectory(path: string, code: 'ENOSPC' | 'EIO'): void {
+    const cause = new FileError('write', path, code)
+    this.logs.failDirectory(path, new StorageError('The test has failed it', path, { cause }))
+  }
+
+  /** Creates or replaces a file, and its directory. */
+  put(path: string, content: string | Buffer): void {
+    this.disk.makeDirectory(path.slice(0, path.lastIndexOf('/')))
+    this.disk.remove(path)
+    this.disk.write(this.disk.file('write', path, true), path, [Buffer.from(content)], 0)
   }
 
   untilOnline(): Promise<void> {

@@ -213,3 +213,46 @@ describe("a node's own repair", () => {
     expect((await stage.run(readCommitted(log))).map(({ value }) => value)).toEqual(['first-0'])
   })
 })
+
+test.each(['snapshot', 'txnindex'])(
+  'a repair finds the result in the cut marker if the .%s is damaged',
+  async (extension) => {
+    const stage = await stoppedAfter([data('first'), plain(), marker('abort')], 'stop')
+    stage.disk.flipBit(fileOf(0), data('first').length + 65)
+    stage.disk.flipBit(stage.filesWith(new RegExp(`\\.${extension}$`)).at(-1)!, 5)
+    expect((await plan(stage)).partitions).toMatchObject([{ transactions: [{ producerId: 7, result: 'abort' }] }])
+  },
+)
+
+describe('a repair that accepts the loss of a segment with an abort marker and a commit marker', () => {
+  async function stageWithGap(): Promise<DiskStage> {
+    const other = batchOf(1, 'other', { ...idempotent(8, 0, 0), transactional: true })
+    const commit = buildControlBatch({
+      type: 'commit',
+      producerId: 8,
+      producerEpoch: 0,
+      coordinatorEpoch: 3,
+      timestamp: 1,
+    })
+    const first = [batchOf(1, 'v'.repeat(200)), data('first'), other]
+    const batches = [...first, marker('abort'), commit, batchOf(1, 'v'.repeat(250))]
+    const stage = await stoppedAfter(batches, 'stop', { 'internal.segment.bytes': Buffer.concat(first).length })
+    stage.disk.loseFile(fileOf(3))
+    return stage
+  }
+
+  test('gives each its own offset', async () => {
+    expect((await repair(await stageWithGap(), true))[0]).toMatchObject({
+      markers: [
+        { producerId: 7, result: 'abort', offset: 3 },
+        { producerId: 8, result: 'commit', offset: 4 },
+      ],
+    })
+  })
+
+  test('guesses no result if the transaction index is damaged', async () => {
+    const stage = await stageWithGap()
+    stage.disk.flipBit(fileOf(3, 'txnindex'), 5)
+    expect((await repair(stage, true)).map(({ action }) => action)).not.toContain('mark')
+  })
+})

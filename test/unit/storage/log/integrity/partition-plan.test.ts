@@ -3,7 +3,7 @@ import { replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { planRepair } from '../../../../../src/storage/log/index.ts'
 import { DiskStage, oldId } from '../directory/stage.ts'
 import { appended, batchOf, directory, inCluster } from '../support.ts'
-import { batchBytes, fileOf, filledStage, fiveBatches, keptBytes, kill, plan, repair } from './repair-stage.ts'
+import { batchBytes, fileOf, filledStage, fiveBatches, keptBytes, kill, lose, plan, repair } from './repair-stage.ts'
 
 const recoveryPoints = `${directory}/recovery-point-offset-checkpoint`
 
@@ -143,7 +143,62 @@ test("a node's own repair waits for room for its copy, and keeps the directory o
   expect([stage.logs.directories()[0]!.error, stage.logs.damageOf('orders', 0)?.endOffset]).toEqual([undefined, 15])
   expect(stage.warnings.at(-1)).toContain('until its disk has room')
   free()
+  await stage.run(stage.logs.repair('orders', 0, () => false))
+  expect(keptBytes(stage), 'the next try waits').toBe(0)
   await stage.simulation.runFor(30_000)
   await stage.run(stage.logs.repair('orders', 0, () => false))
   expect([(await stage.open(oldId)).logEndOffset, keptBytes(stage)]).toEqual([15, 3 * batchBytes])
+})
+
+describe('a plan', () => {
+  const epochs = `${directory}/orders-0/leader-epoch-checkpoint`
+
+  async function stoppedStage(): Promise<DiskStage> {
+    const [stage] = await filledStage()
+    await stage.run(stage.logs.close())
+    return stage
+  }
+
+  test.each([
+    ['whose version has a flipped bit', 0, 'its leader epochs are damaged'],
+    ['that contradict several batches', '0\n1\n'.length, 'has other epochs'],
+  ])('removes leader epochs %s', async (_, position, cause) => {
+    const stage = await stoppedStage()
+    stage.disk.flipBit(epochs, position, 1)
+    expect((await plan(stage)).partitions).toMatchObject([
+      { action: 'remove', files: ['leader-epoch-checkpoint'], cause: expect.stringContaining(cause) },
+    ])
+  })
+
+  test('does not take a fault of the disk for damage', async () => {
+    const stage = await stoppedStage()
+    stage.disk.failNext({ operation: 'read', code: 'EIO', path: epochs })
+    await expect(plan(stage)).rejects.toThrow('EIO')
+  })
+
+  test('cuts all of a synced log that has no segment left', async () => {
+    const stage = await stoppedStage()
+    lose(stage, /orders-0.\d{20}/)
+    expect(await repair(stage)).toMatchObject([{ action: 'cut', end: null, syncedOffset: 18 }])
+    expect(await countAfterStart(stage)).toBe(0)
+  })
+
+  test('does not take the indexes of a segment below the log start for a loss', async () => {
+    const [stage, log] = await filledStage()
+    await stage.run(log.remove({ cause: 'delete-records', offset: 10 }))
+    await stage.run(stage.logs.close())
+    lose(stage, /00\.log$/)
+    stage.put(fileOf(0, 'index'), '')
+    expect((await plan(stage)).partitions).toEqual([])
+  })
+})
+
+test('a repair that cannot copy the live part of a segment leaves the segment, and no part of the copy', async () => {
+  const [stage, log] = await filledStage()
+  await stage.run(log.remove({ cause: 'delete-records', offset: 8 }))
+  await stage.run(stage.logs.close())
+  stage.disk.flipBit(fileOf(5), 70)
+  stage.fill(/\.cleaned$/)
+  await expect(repair(stage)).rejects.toThrow('ENOSPC')
+  expect([stage.filesWith(/\.cleaned$/), stage.bytesOf(fileOf(5)).length]).toEqual([[], 5 * batchBytes])
 })

@@ -55,6 +55,15 @@ describe('a start without a recovery point', () => {
     expect([(await stage.open(oldId)).logEndOffset, keptBytes(stage)]).toEqual([15, 3 * batchBytes])
   })
 
+  test('ends the log before a batch whose offset the next batch contradicts', async () => {
+    const [stage] = await filledStage()
+    kill(stage)
+    lose(stage, checkpoints)
+    stage.disk.flipBit(fileOf(15), batchBytes + 7, 2)
+    await stage.start()
+    expect((await stage.open(oldId)).logEndOffset).toBe(16)
+  })
+
   test('rebuilds lost leader epochs after a clean stop too', async () => {
     const [stage] = await filledStage()
     await stage.run(stage.logs.close())
@@ -98,6 +107,13 @@ describe('a start that cuts later segments', () => {
     stage.fill(/cut-records/)
     await stage.start()
     expect([(await stage.open(oldId)).logEndOffset, keptBytes(stage)]).toEqual([7, 8 * batchBytes])
+  })
+
+  test('fails, and leaves the log whole, if the disk fails to make a directory', async () => {
+    const stage = await tornStage()
+    stage.disk.failNext({ operation: 'make directory', code: 'EIO', path: /cut-records/ })
+    await expect(stage.start()).rejects.toThrow('EIO')
+    expect(stage.filesWith(/\.log$/, `${directory}/orders-0`)).toHaveLength(4)
   })
 
   test('leaves the log offline and whole without room for a directory', async () => {
