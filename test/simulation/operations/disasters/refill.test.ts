@@ -1,6 +1,11 @@
-import { expect, test } from 'vitest'
-import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
-import { logsAtBrokers, planRefill, refill } from '../../../../src/operations/refill/index.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { type Cluster, commitOffsets, RequestRefusedError } from '../../../../src/client/engine/index.ts'
+import type { Uuid } from '../../../../src/foundation/base/index.ts'
+import { metadataLogFolder, offsetsTopic } from '../../../../src/foundation/config/index.ts'
+import { ErrorCode } from '../../../../src/foundation/protocol/index.ts'
+import { TargetLog } from '../../../../src/operations/copy/index.ts'
+import { logsAtBrokers, planDiscard, planRefill, refill } from '../../../../src/operations/refill/index.ts'
+import { commitOf, flip, logOf, logWith } from '../../../unit/operations/refill/support.ts'
 import { logDirectory } from '../../simulator/node/directory-watch.ts'
 import { formAnewAt } from '../../simulator/swarm/slips/way-back.ts'
 import { onStage } from './stage.ts'
@@ -51,3 +56,92 @@ test('a refill names the transactions whose marker may be among the damaged offs
       `${lost} 2 to 2. Its producer's next marker ends it, although it may have had another outcome`,
     ])
   }))
+
+describe('with a topic that was refilled from the first two records of a log', () => {
+  const found = { topicId: `${'A'.repeat(21)}Q` as Uuid, discard: async () => {} }
+  const logs = [logOf(['0:0 1:0'], found)]
+
+  const afterRefill = (script: (target: Cluster) => Promise<void>) =>
+    onStage(async (stage) => {
+      const target = await stage.connect(stage.observer)
+      await refill(await planRefill({ target, logs, topics: [] }), { target })
+      await script(target)
+    })
+
+  test('a plan goes on with a longer copy in which the second one is damaged', () =>
+    afterRefill(async (target) => {
+      const longer = logOf(['0:0 1:0 2:0'], found, ([file]) => flip(file!, 1))
+      expect((await planRefill({ target, logs: [longer], topics: [] })).topics).toMatchObject([{ state: 'missing' }])
+    }))
+
+  test('a plan fails without the offsets of a partition', () =>
+    afterRefill(async (target) => {
+      using _ = vi
+        .spyOn(TargetLog.prototype, 'locate')
+        .mockResolvedValue(new Map([['orders-0', new Error('no offsets')]]))
+      await expect(planRefill({ target, logs, topics: [] })).rejects.toThrow('no offsets')
+    }))
+
+  test('a plan does not guess which of two refills gets the groups', () =>
+    afterRefill(async (target) => {
+      await refill(await planRefill({ target, logs, topics: [], into: 'other' }), { target })
+      expect((await planRefill({ target, logs: [], topics: [] })).leftOut).toEqual([
+        expect.stringContaining('are refills of one topic'),
+      ])
+    }))
+
+  test("a plan says so if it may not read the cluster's offsets, and fails at any other refusal", () =>
+    afterRefill(async (target) => {
+      const refresh = target.refresh.bind(target)
+      const planRefused = (errorCode: number) => {
+        let isFirst = true
+        vi.spyOn(target, 'refresh').mockImplementation(async (topics, ...rest) => {
+          if (topics?.[0] !== offsetsTopic || !isFirst) return await refresh(topics, ...rest)
+          isFirst = false
+          throw new RequestRefusedError('Topic', errorCode)
+        })
+        return planRefill({ target, logs, topics: [] })
+      }
+      expect((await planRefused(ErrorCode.TOPIC_AUTHORIZATION_FAILED)).leftOut).toEqual([
+        expect.stringContaining(`lacks Read on ${offsetsTopic}`),
+      ])
+      await expect(planRefused(ErrorCode.INVALID_REQUEST)).rejects.toThrow('INVALID_REQUEST')
+    }))
+
+  test("a plan stops reading the cluster's offsets at a fetch without batches", () =>
+    afterRefill(async (target) => {
+      await commitOffsets(target, 'billing', [{ topic: 'orders', partition: 0, offset: 1, metadata: '' }])
+      const retrying = target.retrying.bind(target)
+      let fetches = 0
+      vi.spyOn(target, 'retrying').mockImplementation(async (...args) => {
+        const result = await retrying(...args)
+        return Buffer.isBuffer(result) && ++fetches === 1 ? Buffer.alloc(0) : result
+      })
+      await planRefill({ target, logs, topics: [] })
+      expect(fetches).toBe(1)
+    }))
+
+  test('a discard keeps the log of the offsets until the cluster has its groups', () =>
+    afterRefill(async (target) => {
+      const all = [
+        ...logs,
+        logWith([commitOf(1)], { ...found, topic: offsetsTopic, topicId: `${'B'.repeat(21)}Q` as Uuid }),
+      ]
+      const states = async () =>
+        (await planDiscard({ target, logs: all, seesAll: true, topics: [], acceptsLoss: false })).map(
+          ({ state }) => state,
+        )
+      expect(await states()).toEqual(['present', 'missing'])
+      await refill(await planRefill({ target, logs: all, topics: [] }), { target })
+      expect(await states()).toEqual(['present', 'present'])
+    }))
+
+  test('a discard warns of a broker that may be cut off, and compares the records all the same', () =>
+    afterRefill(async (target) => {
+      vi.spyOn(target, 'tryConfirmView').mockResolvedValueOnce(new Error('The broker may be cut off') as never)
+      const onWarning = vi.fn()
+      const options = { target, logs, seesAll: true, topics: [], acceptsLoss: false, onWarning }
+      expect(await planDiscard(options)).toMatchObject([{ state: 'present' }])
+      expect(onWarning).toHaveBeenCalledWith(expect.stringContaining('may be cut off'))
+    }))
+})

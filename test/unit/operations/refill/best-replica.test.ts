@@ -1,50 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { BatchView, buildBatch, readRecords } from '../../../../src/foundation/protocol/index.ts'
+import { BatchView, readRecords } from '../../../../src/foundation/protocol/index.ts'
+import { batchesOf } from '../../../../src/operations/refill/batch-cursor.ts'
 import { BestReplica } from '../../../../src/operations/refill/best-replica.ts'
 import type { FoundLog } from '../../../../src/operations/refill/found-logs.ts'
-
-/** `5:2` is a batch with one record, at offset 5 and of leader epoch 2. The record's value is that text. */
-function batchOf(text: string, sizeBytes = 0): Buffer {
-  const [baseOffset, leaderEpoch] = text.split(':').map(Number) as [number, number]
-  const batch = buildBatch({ baseOffset, records: [{ timestamp: 1, value: Buffer.from(text.padEnd(sizeBytes)) }] })
-  new BatchView(batch).stampLeaderEpoch(leaderEpoch as never)
-  return batch
-}
-
-/** Each of `segments` has its batches with spaces between them. `edit` may damage the files. */
-function logOf(segments: string[], fields: Partial<FoundLog> = {}, edit = (_files: Buffer[]): unknown => 0): FoundLog {
-  const files: Buffer[] = segments.map((each) => Buffer.concat(each.split(' ').map((text) => batchOf(text))))
-  edit(files)
-  const all = segments.flatMap((each) => each.split(' ').map((text) => text.split(':').map(Number)))
-  const firsts = all.filter(([, epoch], index) => epoch !== all[index - 1]?.[1])
-  return {
-    ...{ path: '/data/orders-0', topic: 'orders', partition: 0, topicId: null, brokerId: 1, discard: undefined },
-    ...{
-      kind: 'log' as const,
-      isNamed: false,
-      sizeBytes: 0,
-      timeMs: -1,
-      reason: '',
-      tieringGeneration: -1,
-      tailPosition: 0,
-    },
-    ...{ logStartOffset: -1, highWatermark: -1, recoveryPoint: -1 },
-    epochs: firsts.map(([startOffset, epoch]) => ({ epoch: epoch!, startOffset: startOffset! })),
-    segments: segments.map((each, index) => ({
-      fileName: String(index),
-      baseOffset: Number.parseInt(each, 10),
-      sizeBytes: files[index]?.length ?? -1,
-    })),
-    read: async ({ fileName }, position, sizeBytes) =>
-      files[Number(fileName)]!.subarray(position, position + sizeBytes),
-    ...fields,
-  }
-}
-
-const batchBytes = batchOf('0:0').length
-const flip = (file: Buffer, batch: number, at = batchBytes - 2) => {
-  file[batch * batchBytes + at]! ^= 1
-}
+import { findUploaded } from '../../../../src/operations/refill/uploaded-copy.ts'
+import { sliceKey } from '../../../../src/storage/tiered/slices/index.ts'
+import { collect } from '../../../support/collect.ts'
+import { batchOf, flip, logOf } from './support.ts'
 
 /** The values in order. A record at another offset than its value says has `@offset`, and a loss is `first..end`. */
 async function merged(logs: FoundLog[], fromOffset = 0): Promise<string> {
@@ -168,4 +130,54 @@ describe('a gap', () => {
 test('a batch may be larger than one read', async () => {
   const enlarge = (files: Buffer[]) => files.fill(Buffer.concat([batchOf('0:0'), batchOf('1:0', 3e6), batchOf('2:0')]))
   expect(await merged([logOf(['0:0 1:0 2:0'], {}, enlarge)])).toBe('0:0 1:0 2:0')
+})
+
+describe('a batch whose header is damaged ends its segment', () => {
+  test('if its format version is wrong', async () => {
+    expect(await merged([logOf(['0:0 1:0 2:0', '3:0'], {}, ([first]) => flip(first!, 1, 16))])).toBe('0:0 1..3 3:0')
+  })
+
+  test('without a read of the rest, if no batch can have its length', async () => {
+    const batch = batchOf('0:0')
+    batch.writeInt32BE(2 ** 30, 8)
+    let reads = 0
+    async function* chunks() {
+      while (++reads < 5) yield batch
+    }
+    const found = await collect(batchesOf({ baseOffset: 0, maxEndOffset: 9, sizeBytes: 2 ** 31, chunks }, 0))
+    expect([found, reads]).toEqual([['damage'], 1])
+  })
+})
+
+describe('uploaded slices', () => {
+  const topicId = `${'A'.repeat(21)}Q`
+
+  /** The log has only offset 5 on its disk. Each slice is its first offset, its end offset and its leader epoch. */
+  async function withSlices(...slices: [number, number, number][]) {
+    const fields = { logStartOffset: 0, tieringGeneration: 0, epochs: [{ epoch: 0, startOffset: 0 }] }
+    const replica = await BestReplica.of([logOf(['5:0'], fields)])
+    const contents = new Map(
+      slices.map(([firstOffset, endOffset, leaderEpoch]) => {
+        const name = { topicId, partition: 0, generation: 0, firstOffset, endOffset, leaderEpoch, maxTimestamp: 1 }
+        const texts = Array.from({ length: endOffset - firstOffset }, (_, at) => `${firstOffset + at}:${leaderEpoch}`)
+        return [sliceKey('tiered/cluster', name), Buffer.concat(texts.map((text) => batchOf(text)))]
+      }),
+    )
+    const store = {
+      listTop: async () => ['cluster'],
+      list: async () => [...contents].map(([key, { length }]) => ({ key, sizeBytes: length })),
+      get: async (key: string) => contents.get(key),
+    }
+    replica.addUploaded((await findUploaded(store as never, topicId, replica)).segments)
+    const read = await collect(replica.read(0))
+    return read.map((each) => ('bytes' in each ? each.baseOffset : `${each.firstOffset}..${each.endOffset}`)).join(' ')
+  }
+
+  test('that lie within another, or are of another history, hide no record', async () => {
+    expect(await withSlices([0, 5, 0], [1, 2, 0], [3, 4, 7])).toBe('0 1 2 3 4 5')
+  })
+
+  test('with a missing one between them show a loss, and no gap of compaction', async () => {
+    expect(await withSlices([0, 2, 0], [3, 5, 0])).toBe('0 1 2..3 3 4 5')
+  })
 })
