@@ -62,7 +62,7 @@ export class DirectoryClaims {
   private constructor(options: ClaimOptions) {
     this.#options = options
     this.metadataDirectory = resolve(options.config.metadataLogDir)
-    this.logDirectories = options.config.logDirs.map((path) => resolve(path))
+    this.logDirectories = [...new Set(options.config.logDirs.map((path) => resolve(path)))]
   }
 
   /** Inspects every directory before it creates or locks any. Throws `DirectoryLockedError` or `StorageError`. */
