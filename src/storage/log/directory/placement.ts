@@ -73,7 +73,7 @@ export class Placement {
     this.#topicIds.set(name, spec.topicId)
     // A new empty log would be taken for the replacement of one that is being reopened.
     const reopening = this.#directories.find((directory) => directory.isReopening(name))
-    if (reopening !== undefined) throw reopening.error ?? noDirectory()
+    if (reopening !== undefined) throw reopening.error
     if (spec.isOnlyCopy !== true && integrity.awaitsRepair(name)) await integrity.loadAwaiting(name)
     if (spec.isOnlyCopy === true && integrity.hasRemovedFiles(name)) await integrity.acceptRemoval(name)
     for (const directory of this.#directories) checkNotOlder(directory, name, spec)
@@ -159,7 +159,7 @@ export class Placement {
       if (emptiest === undefined || directory.replicas.count < emptiest.replicas.count) emptiest = directory
     }
     if (emptiest !== undefined) return emptiest
-    throw this.#directories.find((directory) => directory.error !== undefined)?.error ?? noDirectory()
+    throw this.#directories.find((directory) => directory.error !== undefined)!.error
   }
 
   /** Removes logs of this name with another topic id. In a failed directory, this happens at the latest when it is back. */
@@ -258,8 +258,4 @@ function missingLog(name: string, paths: readonly string[]): StorageError {
     `Partition ${name} may be in ${where}, ${paths.join(', ')}: it is offline until the node starts with ${them}, ` +
     `or starts empty when ${paths.length === 1 ? 'that is' : 'those are'} removed from log.dirs`
   return new StorageError(message, paths[0]!)
-}
-
-function noDirectory(): StorageError {
-  return new StorageError('No log directory is online', '')
 }
