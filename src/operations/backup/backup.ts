@@ -51,11 +51,12 @@ import {
 } from './lost-topics.ts'
 import { RecordCopier } from './record-copier.ts'
 import { retryingStore } from './retrying-store.ts'
+import { heldSchedules, readSelector } from './schedule-pairs.ts'
 
 export interface BackupOptions {
   readonly source: Cluster
   readonly store: ObjectStore
-  /** Names or patterns; all topics if empty. */
+  /** Names or patterns; all topics if empty. A schedule topic and its target are saved together if either matches. */
   readonly topics: readonly string[]
   /** Snapshots stay at least this long, and so do the records that they need. The location remembers it. */
   readonly keepMs?: number | undefined
@@ -116,7 +117,9 @@ export class Backup {
       .map(({ timeMs }) => misdated.get(timeMs) ?? timeMs)
       .filter((timeMs) => timeMs <= source.platform.clock.now() + maxSkewMs)
     const parts =
-      patterns.length === 0 ? [] : (await readUnselectedQueueParts(source, copySelectorOf(patterns))).values()
+      patterns.length === 0
+        ? []
+        : (await readUnselectedQueueParts(source, await readSelector(source, patterns))).values()
     for (const text of parts) options.onNotice(text)
     return new Backup(options, archive, times.length === 0 ? undefined : Math.min(...times))
   }
@@ -206,7 +209,8 @@ export class Backup {
     const unconfirmed = await source
       .confirmView()
       .catch((error: unknown) => (error instanceof UnconfirmedViewError ? error : Promise.reject(error)))
-    const { clusterId, topics, listed, denied } = await describeSource(source, copySelectorOf(patterns), 'skip-denied')
+    const isSelected = await readSelector(source, patterns)
+    const { clusterId, topics, listed, denied } = await describeSource(source, isSelected, 'skip-denied')
     if (clusterId !== this.#archive.clusterId) {
       throw new MirrorError(`The source is cluster ${clusterId} now, not ${this.#archive.clusterId}`)
     }
@@ -231,7 +235,7 @@ export class Backup {
     )
     for (const text of parts.leftOut) this.#notices.once(text)
     const copying = { acceptsLoss: isAccepted, snapshots: names }
-    const { saved, failed, inventory } = await this.#records.copy(topics, base, timeMs, copying)
+    const { saved: copied, failed, inventory } = await this.#records.copy(topics, base, timeMs, copying)
     const missedIn = (listing: Names) => unlistedAmong(listing, names, startedMs, this.#last?.key)
     if (missed.length === 0 && missedIn(inventory.snapshots).length > 0)
       return await this.#takeSnapshot(missedIn(inventory.snapshots))
@@ -239,15 +243,21 @@ export class Backup {
     const liveIds = new Set<string>(listed.map(({ topicId }) => topicId))
     const unseen = (base?.topics ?? []).filter(({ topicId }) => !liveIds.has(topicId))
     const absent = await confirmDeleted(source, [...unseen, ...topics.filter(({ name }) => failed.has(name))])
+    const hidden = unseen.filter((topic) => isSelected(topic.name) && !absent.includes(topic))
+    const held = heldSchedules(
+      topics.filter(({ name }) => !failed.has(name)),
+      new Set([...denied.keys(), ...hidden.map(({ name }) => name)]),
+    )
+    const saved = copied.filter(({ name }) => !held.has(name))
     const { lostIds, heldMs } = await this.#findLost(absent, saved, base, timeMs)
     const deleted = absent.filter(({ topicId }) => !lostIds.has(topicId))
-    const hidden = unseen.filter((topic) => copySelectorOf(patterns)(topic.name) && !absent.includes(topic))
     const failedTopics = [
       ...[...failed, ...denied].filter(([name]) => !deleted.some((topic) => topic.name === name)),
       ...unreadGroups,
       ...hidden.map(
         ({ name }) => [name, 'This user cannot see it any more, and it was not seen to be deleted'] as const,
       ),
+      ...held,
     ].map(([name, reason]) => ({ name, reason }))
     if (saved.length === 0 && topics.length > 0 && failedTopics.length > 0)
       throw new MirrorError(failedTopics[0]!.reason)

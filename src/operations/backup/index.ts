@@ -4,6 +4,7 @@
  *   backup.ts         takes snapshots; history.ts, lost-topics.ts and cluster-parts.ts gather their contents
  *   record-copier.ts  a `Follower` with a `SliceSink`; scrubber.ts reads the slices back
  *   lost-records.ts   keeps what a partition has lost in the cluster; lost-keys.ts finds that in a compacted one
+ *   schedule-pairs.ts keeps a schedule topic and its target in one snapshot
  *   clocks.ts         limits what a wrong clock can do
  *   expire.ts         the only file that deletes
  *   restore.ts        a `TargetLog`, fed from slices; verify.ts reads the same without a cluster

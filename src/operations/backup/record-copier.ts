@@ -7,7 +7,6 @@ import {
   RookeryError,
   type TopicPartition,
 } from '../../foundation/base/index.ts'
-import { scheduleTargetOf } from '../../foundation/config/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import type { FollowedTopic, Notices, Stop } from '../copy/index.ts'
 import {
@@ -35,6 +34,7 @@ import {
   slicesFrom,
 } from './format/index.ts'
 import { withLosses } from './lost-records.ts'
+import { heldSchedules } from './schedule-pairs.ts'
 import { Scrubber } from './scrubber.ts'
 import { SliceSink } from './slice-sink.ts'
 
@@ -159,7 +159,7 @@ export class RecordCopier {
         partitions: topicPartitionsOf([topic]).map((topicPartition) => ranges.get(partitionName(topicPartition))!),
       }))
       const checked = await this.#withLosses(saved, acceptsLoss ? undefined : base, inventory, failed)
-      failWithTargets(without(topics, failed), failed)
+      for (const [name, reason] of heldSchedules(topics, failed)) failed.set(name, reason)
       return { saved: checked.filter(({ name }) => !failed.has(name)), failed, inventory }
     }
   }
@@ -355,14 +355,6 @@ export class RecordCopier {
       // This only saves space, and can wait for a partition without a leader.
       if (!isTransient(error)) throw error
     }
-  }
-}
-
-/** A schedule topic that went on alone would lose the jobs that it has delivered to its target since the last snapshot. */
-function failWithTargets(topics: readonly SourceTopic[], failed: Map<string, string>): void {
-  for (const { name, own } of topics) {
-    const target = scheduleTargetOf(own)
-    if (target !== undefined && failed.has(target)) failed.set(name, `Its target ${target} could not be saved`)
   }
 }
 

@@ -102,7 +102,7 @@ test('a standby and a restore lack the records that were deleted from a compacte
   await until(async () => (await values(standby, 'users')).length === 1, 'the standby has deleted the record')
 })
 
-test("a move, a backup and a restore of a queue's topic name its schedule topic", async () => {
+test("a backup of a queue's topic has its schedule topic, and a move and a restore name it", async () => {
   await using folder = await temporaryFolder()
   const [source, target, restored] = [await started({ topics: ['jobs'] }), await started(), await started()]
   await using queue = await openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
@@ -110,8 +110,7 @@ test("a move, a backup and a restore of a queue's topic name its schedule topic"
   const text = 'Topic jobs.scheduled is not selected, and has the delayed jobs of jobs'
   for (const command of ['check', 'copy', 'finish'])
     expect(await on(target, `mirror ${command} --from ${source.bootstrapServers} jobs`)).toContain(text)
-  expect(await on(source, `backup --to ${folder.path} jobs`)).toContain(text)
-  await on(source, `backup --to ${folder.path}`)
+  expect(await on(source, `backup --to ${folder.path} jobs`)).not.toContain(text)
   expect(await on(restored, `restore --from ${folder.path} jobs`)).toContain(text)
 })
 

@@ -3,8 +3,11 @@ import { expect, test } from 'vitest'
 import { ReplicaManager } from '../../../../src/broker/replication/replica-manager.ts'
 import { connectOn } from '../../../../src/client/api/client.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
-import { BatchView, buildMarkerBatch, readMarker } from '../../../../src/foundation/protocol/index.ts'
+import { apis, BatchView, buildMarkerBatch, ErrorCode, readMarker } from '../../../../src/foundation/protocol/index.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../../src/operations/backup/format/index.ts'
+import { Backup } from '../../../../src/operations/backup/index.ts'
 import { LocalLog } from '../../../../src/storage/log/local-log.ts'
+import { intercept } from '../../client/api/producer-scene.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { logDirectory } from '../../simulator/node/directory-watch.ts'
 import { onStage, type Stage } from './stage.ts'
@@ -124,6 +127,68 @@ test('a restore says so if a schedule topic was saved later than its queue', () 
     await (await Writer.open(stage, ['reminders'], uncompacted)).fill('reminders', { delayMs: 5000 }, 20)
     await stage.backUp()
     await stage.pass(8000)
-    await stage.backUp({}, { topics: ['reminders'] })
+    await stage.backUp()
+    // Release 0.13 wrote such a snapshot for a backup that named only the schedule topic.
+    const keys = [...stage.objects.keys()].filter((key) => key.endsWith('.json'))
+    const [first, last] = keys.map((key) => decodeSnapshot(key, stage.objects.get(key)!.content))
+    const topics = last!.topics.map((topic, index) => (topic.name === 'emails' ? first!.topics[index]! : topic))
+    stage.objects.set(keys[1]!, { content: encodeSnapshot({ ...last!, topics }), modifiedMs: stage.nowMs })
     expect((await restoredJobs(stage, 'reminders')).lines.join()).toContain('may be in neither')
+  }))
+
+test.for(['reminders', 'emails'])('a backup that names only %s has the delivered and the pending jobs', (name) =>
+  onStage(async (stage) => {
+    const writer = await Writer.open(stage, ['reminders', 'plain'], uncompacted)
+    await writer.fill('reminders', { delayMs: 2000 }, 4)
+    await stage.backUp()
+    await writer.write('reminders', { key: 4, delayMs: 3_600_000 })
+    await stage.pass(4000)
+    const { result, lines } = await stage.backUp({}, { topics: [name] })
+    const { scheduled, queued } = await restoredJobs(stage, 'reminders')
+    expect([scheduled.length, queued.length, result!.topics, lines]).toEqual([1, 4, ['emails', 'reminders'], []])
+  }),
+)
+
+test.for(['settings', 'topic'])(
+  "a schedule topic keeps its earlier snapshot while its queue's %s may not be described",
+  (part) =>
+    onStage(async (stage) => {
+      await (await Writer.open(stage, ['reminders', 'plain'], uncompacted)).fill('reminders', { delayMs: 2000 }, 4)
+      await stage.backUp()
+      await stage.pass(4000)
+      const errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+      let isDenied = false
+      intercept(apis.DescribeConfigs, async (_, pass) => {
+        const response = await pass()
+        const deny = (each: (typeof response.results)[number]) =>
+          isDenied && each.resourceName === 'emails' ? { ...each, errorCode, configs: [] } : each
+        return { ...response, results: response.results.map(deny) }
+      })
+      intercept(apis.Metadata, async (request, pass) => {
+        const response = await pass()
+        if (!isDenied || part === 'settings') return response
+        const topics = response.topics.flatMap((each) => {
+          if (each.name !== 'emails') return each
+          return request.topics === null ? [] : { ...each, errorCode, partitions: [] }
+        })
+        return { ...response, topics }
+      })
+      const { result } = await stage.command('backup', {}, async ({ platform, store, say }) => {
+        const backup = await Backup.open({ source: await stage.connect(platform), store, topics: [], onNotice: say })
+        isDenied = true
+        return await backup.once()
+      })
+      isDenied = false
+      const { scheduled, queued } = await restoredJobs(stage, 'reminders')
+      expect([...scheduled, ...queued]).toHaveLength(4)
+      expect(result!.failedTopics.map(({ name }) => name)).toEqual(['emails', 'reminders'])
+    }),
+)
+
+test('a backup names a transaction of a queue that does not end', () =>
+  onStage(async (stage) => {
+    const writer = await Writer.open(stage, ['payments'])
+    await Writer.open(stage, ['reminders'], { 'schedule.target': 'payments' })
+    await writer.begin('payments', 'stuck', [0])
+    expect((await stage.backUp()).lines.join()).toContain('payments-0 has a transaction that does not end')
   }))
