@@ -78,7 +78,6 @@ function exchangeForLeaders(sets: readonly ReplicaSet[], brokerCount: number): b
 /** Passes up to `count` leaderships. Returns false if none can pass. */
 function exchange(holdings: Holdings, from: number, to: number, count: number): boolean {
   const given = groupedByCost(holdings.of(from, true), from, to).flat()
-  if (given.length === 0) return false
   const returned = groupedByCost(holdings.of(to, false), to, from).flat()
   const replicas = (broker: number) => holdings.of(broker, true).length + holdings.of(broker, false).length
   // If `from` has more replicas, one needs nothing in return.
