@@ -1,11 +1,22 @@
 import { expect, test } from 'vitest'
 import { pageOf } from '../../../src/cli/bench/page.ts'
 import { reportText } from '../../../src/cli/bench/report.ts'
-import { type Cluster, connectCluster } from '../../../src/client/engine/index.ts'
+import {
+  BrokerConnection,
+  type Cluster,
+  connectCluster,
+  deleteTopics,
+  Fetcher,
+} from '../../../src/client/engine/index.ts'
+import { Transactor } from '../../../src/client/engine/producer/index.ts'
+import { pause } from '../../../src/foundation/platform/index.ts'
 import { apis, buildBatch, ErrorCode, openRecordBytes, readRecords } from '../../../src/foundation/protocol/index.ts'
-import { type BenchResult, isBenchResult, Load, runBench } from '../../../src/operations/bench/index.ts'
+import { BenchTopic } from '../../../src/operations/bench/bench-topic.ts'
+import { DiskGuard } from '../../../src/operations/bench/disk-guard.ts'
+import { BenchError, type BenchResult, isBenchResult, Load, runBench } from '../../../src/operations/bench/index.ts'
 import { firstBatchOf, intercept, refusal } from '../client/api/producer-scene.ts'
 import { HandRunCluster } from '../simulator/cluster/hand-run-cluster.ts'
+import { replacing } from '../simulator/cluster/replacing.ts'
 
 type Options = Parameters<typeof runBench>[1]
 
@@ -20,6 +31,7 @@ async function startStage(brokerIds: readonly number[]) {
   const cluster = await simulation.run(connect())
   return {
     nodes,
+    cluster,
     after: (delayMs: number, action: () => void) => platform.timers.set(delayMs, action),
     /** Also checks that no topic is left. */
     async bench(changes: Partial<Options> = {}): Promise<BenchResult> {
@@ -311,4 +323,189 @@ test('a cluster that hides its free space gets no more than the limit', async ()
   intercept(apis.DescribeLogDirs, async (_, pass) => ({ ...(await pass()), results: [] }))
   const result = await bench({ maxWriteBytes: 15_000 })
   expect(result).toMatchObject({ error: expect.stringContaining('--max-write'), records: { acknowledged: 150 } })
+})
+
+const topicSettings = { ...settings, replicationFactor: 1 }
+
+test('a topic whose creation has timed out is deleted, and one that was refused is not', async () => {
+  const { bench } = await startStage([1])
+  let errorCode: number = ErrorCode.REQUEST_TIMED_OUT
+  let deletionCount = 0
+  intercept(apis.CreateTopics, async ({ topics: [topic] }, pass) => {
+    if (errorCode === ErrorCode.REQUEST_TIMED_OUT) await pass()
+    return { throttleTimeMs: 0, topics: [{ name: topic!.name!, errorCode }] }
+  })
+  intercept(apis.DeleteTopics, (_, pass) => {
+    deletionCount++
+    return pass()
+  })
+  await expect(bench()).rejects.toThrow('REQUEST_TIMED_OUT')
+  errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  await expect(bench()).rejects.toThrow('TOPIC_AUTHORIZATION_FAILED')
+  expect(deletionCount).toBe(1)
+})
+
+test('the creation of the topic ends only when every broker knows it', async () => {
+  const { cluster, nodes } = await startStage([1])
+  const topic = new BenchTopic(cluster)
+  let staleCount = 3
+  intercept(apis.Metadata, async ({ topics }, pass) => {
+    const response = await pass()
+    if (topics?.[0]?.name !== topic.name || staleCount === 0) return response
+    staleCount--
+    return { ...response, topics: [{ ...response.topics[0], errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }
+  })
+  await nodes.simulation.run(topic.create(topicSettings))
+  expect(staleCount).toBe(0)
+})
+
+test('a topic that somebody else has deleted has no changes of leaders, and counts as removed', async () => {
+  const { cluster, nodes } = await startStage([1])
+  const { simulation } = nodes
+  const topic = new BenchTopic(cluster)
+  await simulation.run(topic.create(topicSettings).then(() => topic.findLeaderChanges()))
+  await simulation.run(deleteTopics(cluster, [topic.name]))
+  await simulation.runFor(1000)
+  expect(await simulation.run(topic.findLeaderChanges())).toEqual([])
+  await simulation.run(topic.delete())
+})
+
+test('a topic that cannot be deleted is named, with the command for it', async () => {
+  const { cluster, nodes } = await startStage([1])
+  const topic = new BenchTopic(cluster)
+  await nodes.simulation.run(topic.create(topicSettings))
+  const responses = [{ name: topic.name, errorCode: ErrorCode.TOPIC_DELETION_DISABLED }]
+  intercept(apis.DeleteTopics, async () => ({ throttleTimeMs: 0, responses }))
+  await expect(nodes.simulation.run(topic.delete())).rejects.toThrow(`rookery topics delete ${topic.name}`)
+})
+
+test('a bug is thrown as it is, after the topic is deleted', async () => {
+  const { bench } = await startStage([1])
+  const bug = new TypeError('A bug')
+  await expect(bench({ openLoad: () => Promise.reject(bug) })).rejects.toBe(bug)
+})
+
+/** Loads that send nothing, and report a step as steady if `holds` says so. */
+function pretendedLoads(holds: (step: Parameters<Load['run']>[0]) => boolean): Options['openLoad'] {
+  const counts = { sentCount: 0, acknowledgedCount: 0, receivedCount: 0 }
+  return async () => ({
+    run: async (step) => ({
+      records: { acknowledged: 0, failed: 0, lost: 0, duplicated: 0 },
+      unsentCount: Number(!holds(step)),
+      receivedCount: (step.rate * step.durationMs) / 1000,
+      durationMs: step.durationMs,
+      elapsedMs: step.durationMs,
+    }),
+    sample: async () => ({ ...counts, ackMs: [1], endToEndMs: [1], positions: [], busyShare: 0 }),
+    stop: async () => undefined,
+    close: async () => undefined,
+  })
+}
+
+test('a search says so if no rate is steady, or none for the whole duration', async () => {
+  const { bench } = await startStage([1])
+  const search = (openLoad: Options['openLoad']) => bench({ rate: undefined, durationMs: 6000, openLoad })
+  expect((await search(pretendedLoads(() => false))).error).toContain('No rate was steady. ')
+  const result = await search(pretendedLoads(({ rate, durationMs }) => rate <= 1000 && durationMs < 6000))
+  expect(result).toMatchObject({ error: expect.stringContaining('the whole duration'), steadyTrialRate: null })
+  const tried = result.steps.filter(({ name }) => name === 'max').map(({ targetRate }) => targetRate)
+  expect(tried).toEqual([1000, 850, 723, 615, 523])
+})
+
+test.each([{ usableBytes: -1 }, { usableBytes: 0, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }])(
+  'a log directory with %j does not count as full',
+  async (fields) => {
+    const { cluster, nodes } = await startStage([1])
+    intercept(apis.DescribeLogDirs, async (_, pass) => {
+      const response = await pass()
+      return { ...response, results: response.results.map((each) => ({ ...each, ...fields })) }
+    })
+    const guard = new DiskGuard(cluster, topicSettings, 1000)
+    await nodes.simulation.run(cluster.refresh([]).then(() => guard.check(0, [])))
+    expect(guard.maxSentCount).toBe(10)
+  },
+)
+
+test.each([
+  ['fails while records are sent', 500, 'The consumer has failed', 50],
+  ['fails after the last record was sent', 5000, 'The consumer has failed', 100],
+  ['gets no record', 500_000, 'The consumer has got no record for 20000 ms', 100],
+])('a run ends if its consumer %s', async (_, failsAfterMs, message, maxSentCount) => {
+  const { bench, cluster, connect } = await startStage([1])
+  using _run = replacing(Fetcher, 'run', async () => {
+    await pause(cluster.platform.timers, failsAfterMs)
+    throw new BenchError('The consumer has failed')
+  })
+  const loads: Load[] = []
+  const openLoad: Options['openLoad'] = async (spec) => {
+    loads.push(await Load.open(await connect(), spec, () => 0))
+    return loads[0]!
+  }
+  await expect(bench({ openLoad })).rejects.toThrow(message)
+  expect((await loads[0]!.sample(0)).sentCount).toBeLessThanOrEqual(maxSentCount)
+})
+
+test('records that were read and then cut from the log count as lost', async () => {
+  const { bench, after } = await startStage([1])
+  let isCut = false
+  using _ = replacing(BrokerConnection, 'callVersion', async (call, args) => {
+    const response = await call(...args)
+    if (!isCut || (args[0] as unknown) !== apis.Fetch) return response
+    const { responses } = response as unknown as { responses: { partitions: object[] }[] }
+    for (const each of responses.flatMap(({ partitions }) => partitions)) {
+      Object.assign(each, { divergingEpoch: { epoch: 0, endOffset: 0 }, records: null })
+      isCut = false
+    }
+    return response
+  })
+  const cut = () => {
+    isCut = true
+  }
+  expect((await bench({ onTopic: () => after(1000, cut) })).records.lost).toBeGreaterThan(0)
+})
+
+test('a stop before the first step does nothing, and a failed record that is stored late counts for no step', async () => {
+  const { bench, connect } = await startStage([1])
+  let storeLate: (() => Promise<unknown>) | undefined
+  intercept(apis.Produce, async (request, pass, connection) => {
+    if (storeLate !== undefined) return await pass()
+    const batch = firstBatchOf(request)
+    const records = buildBatch({ records: [...readRecords(batch, openRecordBytes(batch, 1000))] })
+    const topic = request.topicData[0]!
+    const topicData = [{ ...topic, partitionData: [{ index: topic.partitionData[0]!.index, records }] }]
+    storeLate = () => connection.call(apis.Produce, { ...request, topicData })
+    return refusal(request, ErrorCode.INVALID_RECORD)
+  })
+  const receivedCounts: number[] = []
+  const openLoad: Options['openLoad'] = async (spec) => {
+    const load = await Load.open(await connect(), spec, () => 0)
+    await load.stop()
+    const run = load.run.bind(load)
+    load.run = async (step) => {
+      const [outcome] = await Promise.all([run(step), storeLate?.()])
+      receivedCounts.push(outcome.receivedCount)
+      return outcome
+    }
+    return load
+  }
+  await bench({ rate: 10, openLoad })
+  expect(receivedCounts).toEqual([19, 20])
+})
+
+test('the records of an aborted transaction count as failed, and a transaction that cannot begin ends the run', async () => {
+  const { bench } = await startStage([1])
+  const options = { settings: { ...settings, transactions: true }, rate: 20, durationMs: 1000 }
+  let [count, canBegin] = [0, true]
+  using _ = replacing(Transactor, 'run', async (run, [timeoutMs, work]) => {
+    if (!canBegin && ++count > 0) throw new BenchError('No coordinator')
+    return await run(timeoutMs, async (transaction) => {
+      await work(transaction)
+      if (++count === 1) throw new BenchError('Aborted')
+    })
+  })
+  const { records, error } = await bench(options)
+  expect([error, records.failed > 0, records.failed + records.acknowledged, records.lost]).toEqual([null, true, 40, 0])
+  ;[count, canBegin] = [0, false]
+  await expect(bench(options)).rejects.toThrow('No coordinator')
+  expect(count).toBe(1)
 })

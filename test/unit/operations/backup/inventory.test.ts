@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest'
-import { inventoryOf, Listing, SliceSet, sliceKey } from '../../../../src/operations/backup/format/index.ts'
+import {
+  inventoryOf,
+  Listing,
+  SliceSet,
+  sliceKey,
+  snapshotKey,
+} from '../../../../src/operations/backup/format/index.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const objectAt = (firstOffset: number, generation = 0, sizeBytes = 10) => {
@@ -29,4 +35,15 @@ test('a set of slices finds its members in a later listing', () => {
   const set = new SliceSet()
   set.add(slicesAt(0, 1, 2)[1]!)
   expect(slicesAt(1, 2, 3).map((slice) => set.has(slice))).toEqual([true, false, false])
+})
+
+test('a listing forgets a deleted snapshot, and builds no new table for a partition that has not changed', () => {
+  const listing = new Listing('shop')
+  const key = snapshotKey('shop', 1, '')
+  listing.add([objectAt(0), { key, sizeBytes: 1, modifiedMs: 1 }])
+  const [table] = listing.inventory().tables.values()
+  listing.delete(key)
+  const { tables, snapshots } = listing.inventory()
+  expect(snapshots).toEqual([])
+  expect([...tables.values()][0]).toBe(table)
 })

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { type ObjectStore, pause } from '../../../../src/foundation/platform/index.ts'
 import { retryingStore } from '../../../../src/operations/backup/retrying-store.ts'
 import { createSimulation } from '../../../simulation/simulator/platform/index.ts'
+import { outage } from './memory-archive.ts'
 
 const minuteMs = 60_000
 
@@ -30,4 +31,16 @@ test('a listing may take any time while its pages keep coming', async () => {
 
 test('a listing that hangs is repeated, and its late pages are dropped', async () => {
   expect(await pagesOf([1, 200, 1], [1, 1, 1])).toBe('0111')
+})
+
+test('a call that keeps failing is made five times, and then throws its error', async () => {
+  const simulation = createSimulation({ seed: 1, tracing: 'none' })
+  let count = 0
+  const get: ObjectStore['get'] = () => {
+    count++
+    return Promise.reject(outage)
+  }
+  const store = retryingStore({ get } as ObjectStore, simulation.host('operator').platform.timers)
+  await expect(simulation.run(store.get('key'))).rejects.toBe(outage)
+  expect(count).toBe(5)
 })

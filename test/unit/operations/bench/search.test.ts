@@ -45,6 +45,11 @@ describe('nextRate()', () => {
     expect(greatestSteadyRate(search(55_555, hiccupAt)) * 1.1).toBeGreaterThanOrEqual(55_555)
   })
 
+  test('ends although every rate is steady', () => {
+    const trials = Array.from({ length: 30 }, (_, i) => ({ targetRate: 4 ** i, rate: 4 ** i, isSteady: true }))
+    expect([nextRate(trials.slice(0, -1), 1), nextRate(trials, 1)]).toEqual([4 ** 29, undefined])
+  })
+
   test('ends without a rate if none is steady', () => {
     expect(greatestSteadyRate(search(0))).toBe(0)
     expect(search(0).length).toBeLessThan(10)
