@@ -16,6 +16,8 @@ import type { Feature } from './draw.ts'
 import { type Lasting, noDescriptors, wrongClock, wrongName } from './faults.ts'
 
 const maxWaitMs = 5000
+/** A leader whose disk is saturated waits 4 s for a silent follower, instead of 1 s. */
+const busyDiskMs = 3000
 /** Each broker leads one partition of each topic at first. */
 const partitions = [0, 1, 2]
 const topics = { writes: 'probe', transactions: 'probe-transactions', jobs: 'probe-jobs', due: 'probe-due' }
@@ -48,7 +50,7 @@ function cutLink(isOneWay: boolean): Lasting {
   }
 }
 
-/** Under one lasting fault, each feature completes an operation within 5 s. */
+/** Under one lasting fault, each feature completes an operation within 5 s, or 8 s if a disk is saturated. */
 export class Liveness {
   /** Every partition needs a third replica. */
   static readonly settings = ['offsets.topic.replication.factor=3', 'group.share.auto.offset.reset=earliest']
@@ -103,6 +105,7 @@ export class Liveness {
       nemesis.tell(`${server.host.name} ${name}`)
       const end = begin(nemesis, server)
       const startedMs = simulation.nowMs
+      const wasBusy = this.#hasBusyDisk()
       const waiting = new Set<string>()
       const probes = Object.entries(this.#probes()).map(async ([probe, done]) => {
         waiting.add(probe)
@@ -110,12 +113,21 @@ export class Liveness {
         waiting.delete(probe)
       })
       await Promise.race([Promise.all(probes), nemesis.pass(maxWaitMs, maxWaitMs)])
+      if (waiting.size > 0 && (wasBusy || this.#hasBusyDisk()))
+        await Promise.race([Promise.all(probes), nemesis.pass(busyDiskMs, busyDiskMs)])
       if (waiting.size > 0) {
         const message = `${[...waiting].join(', ')} still wait ${simulation.nowMs - startedMs} ms after a fault`
         history.fail(new PropertyViolation('every feature goes on within 5 s', message))
       }
       end()
     }
+  }
+
+  #hasBusyDisk(): boolean {
+    const { servers, watch } = this.#world
+    return servers.some(({ host }) =>
+      partitions.some((partition) => watch.logAt(host.name, topics.writes, partition)?.disk.wasLimitLately),
+    )
   }
 
   /** Begins one operation of each feature for each partition. */
