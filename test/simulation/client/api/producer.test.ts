@@ -499,7 +499,7 @@ test('a send finds a topic that was created while an earlier send was being told
     return { results: [] }
   })
   intercept(apis.Metadata, async (request, pass) => {
-    request.allowAutoTopicCreation = false
+    Object.assign(request, { allowAutoTopicCreation: false })
     return await pass()
   })
   expect(await run(outcomeOf(kafka.send('late', { value: 1 })))).toBe('TOPIC_UNKNOWN false')
