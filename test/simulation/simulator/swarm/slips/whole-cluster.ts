@@ -93,6 +93,8 @@ export async function slipOnAllNodes(
   const { servers } = world
   for (const server of servers) if (!server.host.isUp) server.start()
   await untilWhole(world)
+  // A damaged node may have got its new disk only at this start. Without its vote, a cut would leave no majority.
+  if (zookeeper === undefined) await nemesis.operator.run()
   const slip = draw(nemesis, zookeeper)
   const earlier = await adoptRecords(nemesis)
   const ledger = await writeLastRecords(nemesis)
