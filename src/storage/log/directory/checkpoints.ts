@@ -94,7 +94,9 @@ export class Checkpoints {
       if (log.flushedOffset > log.lastMarkerOffset) marks.settleCutTransactions(name, log.lastStableOffset)
       if (!isConfigured) continue
       if (log.hasFiles) marks.noteGaps(name, mayCopyGaps(log.config))
-      marks.noteUploaded(name, log.usedTiering?.uploadedEndOffset ?? -1)
+      const uploadedOffset = log.usedTiering?.uploadedEndOffset ?? -1
+      // A run that has not reached the store knows nothing of the upload, so the earlier mark stays.
+      if (uploadedOffset > 0 || log.usedTiering?.hasHistory !== true) marks.noteUploaded(name, uploadedOffset)
     }
     await marks.save()
   }

@@ -402,10 +402,11 @@ describe('the log start of a tiered log', () => {
   })
 
   describe('whose marker and leader epochs are both lost', () => {
-    async function withoutBoth(quorum: Keys) {
+    async function withoutBoth(quorum: Keys, ranWithoutStore = false) {
       const scene = node(1, {}, quorum)
       const { logs } = await scene.openShortened()
       await scene.run(logs.close())
+      if (ranWithoutStore) await scene.run((await scene.open(keepsLittle, false)).logs.close())
       for (const name of ['tiering-checkpoint', 'leader-epoch-checkpoint'])
         await scene.run(scene.host.platform.files.remove(`${folder}/${name}`))
       return scene
@@ -414,6 +415,11 @@ describe('the log start of a tiered log', () => {
     test('does not rise in a cluster: the replica counts as damaged', async () => {
       const { open } = await withoutBoth(inCluster)
       await expect(open(keepsLittle)).rejects.toThrow('lacks offsets 0 to 29')
+    })
+
+    test('stays on a single node whose last run did not reach the store', async () => {
+      const { open } = await withoutBoth({}, true)
+      expect((await open(keepsLittle)).log.logStartOffset).toBe(0)
     })
 
     test('stays on a single node', async () => {
