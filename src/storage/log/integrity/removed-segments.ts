@@ -40,10 +40,10 @@ export async function findRemovedRanges(
 function rangeBefore(log: InspectedLog, first: Segment, records: SegmentRecords): RemovedRange[] {
   if (log.localStartOffset < 0 && !records.hasAllLogStarts) return []
   const startOffset = Math.max(0, log.localStartOffset, records.uploadedOffset ?? 0)
-  // A follower that starts over at a lower offset stores that start before it removes its segments, but lowers its recovery point first.
-  // After a crash, the recovery point may lie within the removed segments.
-  const isSynced = log.lacksRecoveryPoint === true ? first.sizeBytes > 0 : startOffset < log.recoveryPoint
-  return isSynced && startOffset < first.baseOffset ? [{ startOffset, endOffset: first.baseOffset }] : []
+  // A follower that starts over at a lower offset stores that start while its old first segment is still there. But by then it
+  // has emptied that segment, and lowered its recovery point.
+  const isStartingOver = first.sizeBytes === 0 && startOffset >= log.recoveryPoint
+  return !isStartingOver && startOffset < first.baseOffset ? [{ startOffset, endOffset: first.baseOffset }] : []
 }
 
 async function gapsIn(log: InspectedLog, segments: readonly Segment[]): Promise<RemovedRange[]> {

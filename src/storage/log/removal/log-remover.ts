@@ -270,6 +270,9 @@ export class LogRemover {
     const tiering = log.usedTiering
     if (!store.hasFiles && startState !== undefined) await log.rollDurably()
     if (!store.hasFiles && logStartOffset === 0) return
+    // After a crash, records behind a gap at the stored log start would look as if somebody had removed the oldest segments.
+    if (logStartOffset < Math.min(this.#logStartOffset, this.#firstSegmentOffset))
+      await this.#truncateTo(this.#firstSegmentOffset)
     await journaled.fenced(async () => {
       await this.#lowerRecoveryPoint(Math.min(offset, logStartOffset, this.#firstSegmentOffset))
       await this.#whileTruncating(async () => {

@@ -1,6 +1,8 @@
 /** A crash may come between any two changes on the disk, so their order is part of a removal's contract. */
 import { describe, expect, test } from 'vitest'
+import { replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
+import { recoveryPointFile } from '../../../../../src/storage/log/directory/checkpoint-files.ts'
 import { listCutCopies } from '../../../../../src/storage/log/index.ts'
 import type { LocalLog } from '../../../../../src/storage/log/local-log.ts'
 import type { LogRemoval } from '../../../../../src/storage/log/removal/removal.ts'
@@ -271,6 +273,35 @@ describe('emptying a log', () => {
     await node.remove(startOver(0))
     expect(node.steps().slice(0, 5)).toEqual([epochs, fence, recoveryPoint, logStart, 'remove 8.log'])
     expect(rangeOf(await node.afterPowerLoss())).toBe('0-0')
+  })
+
+  test('below its first segment leaves nothing that looks like removed segments, if it fails halfway', async () => {
+    for (const path of [/8\.log$/, /4\.log$/]) {
+      const node = await startLog()
+      await node.remove({ cause: 'delete-records', offset: 4 })
+      await node.simulation.run(node.logs.enforceRetention())
+      node.host.disk.failNext({ operation: 'remove', code: 'EIO', path })
+      await expect(node.remove(startOver(0))).rejects.toThrow('EIO')
+      expect((await node.afterPowerLoss()).logStartOffset).toBe(4)
+      expect(node.warnings().filter((line) => line.includes('segment is missing'))).toEqual([])
+    }
+  })
+
+  test('does not hide a later removal of the oldest segment, although the recovery point is still at the log start', async () => {
+    const node = await startLog()
+    const { log, simulation, host } = node
+    await node.remove(startOver(50))
+    for (let offset = 50; offset < 54; offset += 2) {
+      if (offset > 50) await simulation.run(log.exclusive(() => log.rollDurably()))
+      appended(log, batchOf(2, `at ${offset}`))
+      await simulation.run(log.flush())
+    }
+    const { files } = host.platform
+    await simulation.run(replaceFile(files, directory, recoveryPointFile, Buffer.from(`0\n1\n${log.topic} 0 50\n`)))
+    for (const path of host.disk.filesUnder(directory))
+      if (/0050\.|sync-notes|journal/.test(path)) host.disk.loseFile(path)
+    await node.afterPowerLoss()
+    expect(node.warnings().filter((line) => line.includes('segment is missing'))).toHaveLength(1)
   })
 
   test.each([
