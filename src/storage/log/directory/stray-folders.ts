@@ -31,6 +31,8 @@ export class StrayFolders {
     const { platform, handles } = this.#environment
     const { files } = platform
     const path = join(this.#directory, name)
+    // An operator may have removed it, which is no fault of the disk.
+    if ((await files.kindOf(path)) === undefined) return await files.syncDirectory(this.#directory)
     const suffix = `.${platform.random.bytes(16).toString('hex')}-stray`
     const strayName = `${name.slice(0, 255 - suffix.length)}${suffix}`
     const keptIn = join(this.#directory, strayName)

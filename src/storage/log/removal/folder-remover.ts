@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { Coalesced, Deque } from '../../../foundation/base/index.ts'
-import { isDiskFull, type Timer } from '../../../foundation/platform/index.ts'
+import { FileError, isDiskFull, type Timer } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import { leaderEpochFile } from '../directory/checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -44,7 +44,11 @@ export class FolderRemover {
 
   /** Renames the folder at `path`, durably, and removes it after `delayMs`. */
   async removeFolder(path: string, name: string, delayMs: number): Promise<void> {
-    const renamed = await this.#renameToDeleted(path, name)
+    const renamed = await this.#renameToDeleted(path, name).catch((error: unknown) => {
+      if (!(error instanceof FileError && error.systemCode === 'ENOENT')) throw error
+    })
+    // An operator has removed the folder, which is no fault of the disk.
+    if (renamed === undefined) return await this.#deletions.run()
     try {
       await this.#deletions.run()
       this.#later(delayMs, () => this.finishDeletion(renamed))

@@ -171,6 +171,20 @@ test.for([
   expect(logs.isInDoubt('orders', 0)).toBe(true)
 })
 
+test.for([
+  ['deleted', () => logs.delete('orders', 0, 'reset')],
+  ['set aside', () => logs.setAside('orders', 0, 'unknown-topic')],
+] as const)('a damaged log whose folder is removed can be %s, and its directory stays online', async ([, giveUp]) => {
+  host.kill()
+  host.restart()
+  host.disk.flipBit(fileOf('log', 10), batchBytes + 100)
+  await start()
+  host.disk.loseFile(`${directory}/orders-0`)
+  await simulation.run(giveUp())
+  expect(logs.partitions()).toEqual([])
+  expect((await simulation.run(openLog(logs, topicKeys))).logEndOffset).toBe(0)
+})
+
 describe.each([
   ['index', [3, 7, 11, 15, 19]],
   ['timeindex', [7, 11, 19, 23, 55, 59]],
