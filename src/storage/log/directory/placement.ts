@@ -54,16 +54,22 @@ export class Placement {
 
   /**
    * Prefers a log of the requested topic id, then any log, then a faulty replica. Several directories have the partition
-   * only if one was away while the topic was recreated.
+   * if one was away while the topic was recreated, or has failed in a move.
    */
   directoryOf(name: string): LogDirectory | undefined {
-    const topicId = this.#topicIds.get(name)
-    const opened = this.#directories.filter(({ replicas }) => replicas.opened(name) !== undefined)
     return (
-      opened.find(({ replicas }) => replicas.log(name)?.topicId === topicId) ??
-      opened[0] ??
+      this.#holderOf(name, this.#topicIds.get(name)) ??
+      this.#directories.find(({ replicas }) => replicas.opened(name) !== undefined) ??
       this.#directories.find(({ replicas }) => replicas.has(name))
     )
+  }
+
+  /** A directory that opens again may load an outdated copy, which stays until `settleReopened`. So the log in use comes first. */
+  #holderOf(name: string, topicId: Uuid | undefined): LogDirectory | undefined {
+    const holders = this.#directories.filter(
+      ({ replicas }) => topicId !== undefined && replicas.log(name)?.topicId === topicId,
+    )
+    return holders.find(({ replicas }) => replicas.opened(name)?.isConfigured) ?? holders[0]
   }
 
   async getOrCreate(spec: LogSpec): Promise<LocalLog> {
@@ -79,9 +85,7 @@ export class Placement {
     for (const directory of this.#directories) checkNotOlder(directory, name, spec)
     const checked = isFirst && spec.isNew !== true ? integrity.checkLoaded(name, spec) : undefined
     if (checked !== undefined) await checked
-    const directory =
-      this.#directories.find(({ replicas }) => replicas.log(name)?.topicId === spec.topicId) ??
-      this.#directories.find((each) => mayHave(each, name, spec))
+    const directory = this.#holderOf(name, spec.topicId) ?? this.#directories.find((each) => mayHave(each, name, spec))
     if (directory === undefined) return await this.#create(name, spec)
     if (directory.error !== undefined) throw directory.error
     const replica = directory.replicas.get(name)!

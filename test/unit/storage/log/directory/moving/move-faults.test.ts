@@ -28,6 +28,23 @@ describe('in the switch of a move', () => {
     expect([namesIn(stage), await stage.countRecords(log)]).toEqual([[['orders-0'], []], 18])
   })
 
+  test('the copy in a target that was full never stands in for the log while that directory opens again', async () => {
+    const [stage, log] = await filledStage({}, twoDirectories)
+    await stage.run(stage.logs.move('orders', 0, b))
+    await stage.simulation.runFor(1000)
+    // The way back leads to the first of the directories.
+    await stage.run(stage.logs.move('orders', 0, a))
+    await stage.simulation.runUntil(() => stage.disk.find(`${a}/orders-0`) !== undefined)
+    stage.failDirectory(a, 'ENOSPC')
+    await stage.write(log, 1)
+    const found = new Set<unknown>()
+    stage.simulation.checkAfterEachEvent(() => void found.add(stage.logs.get('orders', 0)))
+    await stage.untilOnline()
+    await stage.simulation.runFor(1000)
+    expect([...found].map((each) => each === log)).toEqual([true])
+    expect([namesIn(stage), await stage.countRecords(log)]).toEqual([[[], ['orders-0']], 19])
+  })
+
   test('a short read of the last batch fails the source, and leaves no log in the target', async () => {
     const [stage, log] = await switching()
     appended(log, batchOf(1, 'v'))
