@@ -1,5 +1,5 @@
 /** Folders that would do harm. Every setting here has a valid value, and stops the service if all nodes get it. */
-import { deepEqual, doesNotMatch, match } from 'node:assert/strict'
+import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict'
 import { until } from '../../support/condition.ts'
 import { example, type Operator, three } from './operator.ts'
 import { firstDeploy, setting, shared, takenBack, unchangedBy, withoutNodeUser } from './scenarios.ts'
@@ -109,10 +109,13 @@ export async function previousRelease(operator: Operator): Promise<void> {
   await operator.run(example('init-user'))
   const load = await operator.startLoad()
   match(await operator.run(deployEarlier), /Nothing to change/)
-  for (const command of ['rookery deploy', `earlier/bin/${deployEarlier}`]) {
-    const { down } = await load.during(async () =>
-      doesNotMatch(await operator.run(command), /Warning|no write and read/),
-    )
+  const warningsOf = { 'rookery deploy': 0, [`earlier/bin/${deployEarlier}`]: 1 }
+  for (const [command, count] of Object.entries(warningsOf)) {
+    const { down } = await load.during(async () => {
+      const text = await operator.run(command)
+      equal(text.match(/Warning: The version goes back/g)?.length ?? 0, count)
+      doesNotMatch(text, /Warning(?!: The version goes back)|no write and read/)
+    })
     deepEqual(down, three)
   }
   await breakTwoNodes(operator, `earlier/bin/${deployEarlier}`)
