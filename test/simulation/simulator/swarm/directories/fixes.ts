@@ -16,7 +16,11 @@ export const directoryFixes: Readonly<Record<string, SwarmFix>> = {
   },
   'oldest-segment': {
     edits: [
-      { file: 'src/storage/log/integrity/removed-segments.ts', text: 'return isSynced &&', without: 'return false &&' },
+      {
+        file: 'src/storage/log/integrity/removed-segments.ts',
+        text: 'return !isStartingOver &&',
+        without: 'return false &&',
+      },
     ],
     property: /records go only by a rule/,
     needs: ['removed-segment'],
