@@ -118,7 +118,7 @@ export async function previousRelease(operator: Operator): Promise<void> {
     })
     deepEqual(down, three)
   }
-  await breakTwoNodes(operator, `earlier/bin/${deployEarlier}`)
+  await breakTwoNodes(operator, `earlier/bin/${deployEarlier} --no-probe`)
   await operator.run(`${deployEarlier} --wait 60\nrookery cluster --check`)
   console.log(`Figure: all ${await load.verify()} acknowledged records were read back`)
 }
