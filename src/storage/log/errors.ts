@@ -7,7 +7,7 @@ import {
   someOf,
   suggested,
 } from '../../foundation/base/index.ts'
-import { isDiskFull, isOutOfFiles } from '../../foundation/platform/index.ts'
+import { FileError, isDiskFull, isOutOfFiles } from '../../foundation/platform/index.ts'
 import type { EpochEntry } from './epoch-cache.ts'
 import type { SoundEnd } from './integrity/segment-check.ts'
 
@@ -200,4 +200,10 @@ export class RemoteStorageError extends RookeryError {
     this.isDamage = isDamage
     this.isTimeout = isTimeout ?? false
   }
+}
+
+/** For `catch`. A file that an operator has removed is no fault of the disk. Throws every other error. */
+export function unlessRemoved(error: unknown): undefined {
+  const cause = error instanceof StorageError ? error.cause : error
+  if (!(cause instanceof FileError && cause.systemCode === 'ENOENT')) throw error
 }

@@ -17,9 +17,10 @@ import {
   DamagedSegmentError,
   RemovedFilesError,
   RemovedSegmentsError,
-  StorageError,
+  type StorageError,
   soundEndOf,
   storageErrorOf,
+  unlessRemoved,
 } from '../errors.ts'
 import { transactionsAtCut } from '../integrity/cut-transactions.ts'
 import { readInspectedLog } from '../integrity/evidence.ts'
@@ -533,6 +534,7 @@ export class LogDirectory implements LogHost {
     let undo: (() => void) | undefined
     try {
       // Followers may have copied these batches, so the logs must not come back without them.
+      // The load notices a log whose folder was removed, and the other logs must not wait for that one.
       await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind().catch(unlessRemoved))
       await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.keepProducers().catch(unlessRemoved))
       await this.#journal.close()
@@ -602,12 +604,6 @@ export class LogDirectory implements LogHost {
     for (const log of logs) await log.abandon()
     this.syncNotes.close()
   }
-}
-
-/** Ignores the error of a log whose folder was removed. The load notices that, and the other logs must not wait for this one. */
-function unlessRemoved(error: unknown): void {
-  const cause = error instanceof StorageError ? error.cause : error
-  if (!(cause instanceof FileError && cause.systemCode === 'ENOENT')) throw error
 }
 
 /** The checkpoints have all that is known of a faulty replica. */

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { Coalesced, Deque } from '../../../foundation/base/index.ts'
-import { FileError, isDiskFull, type Timer } from '../../../foundation/platform/index.ts'
+import { isDiskFull, type Timer } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import { leaderEpochFile } from '../directory/checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { EpochMismatchError, type StorageError, soundEndOf } from '../errors.ts'
+import { EpochMismatchError, type StorageError, soundEndOf, unlessRemoved } from '../errors.ts'
 import { cutPartition } from '../integrity/cut-records.ts'
 import { deletedNameOf, removeOwnDirectory, removeOwnFile, renameOwn } from '../own-files.ts'
 import { hasRecords, PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
@@ -44,10 +44,7 @@ export class FolderRemover {
 
   /** Renames the folder at `path`, durably, and removes it after `delayMs`. */
   async removeFolder(path: string, name: string, delayMs: number): Promise<void> {
-    const renamed = await this.#renameToDeleted(path, name).catch((error: unknown) => {
-      if (!(error instanceof FileError && error.systemCode === 'ENOENT')) throw error
-    })
-    // An operator has removed the folder, which is no fault of the disk.
+    const renamed = await this.#renameToDeleted(path, name).catch(unlessRemoved)
     if (renamed === undefined) return await this.#deletions.run()
     try {
       await this.#deletions.run()
