@@ -32,6 +32,8 @@ func sendOnCommand(bootstrap string) {
 				kgo.ProducerBatchCompression(kgo.NoCompression()),
 				kgo.ManualFlushing(),
 				kgo.RecordDeliveryTimeout(time.Duration(timeoutMs)*time.Millisecond),
+				// With the default of 5 s, a record can time out before the client asks again for a topic that was missing.
+				kgo.MetadataMinAge(250*time.Millisecond),
 			)
 			must(err)
 			clients[topic] = client
