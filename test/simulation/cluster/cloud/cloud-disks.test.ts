@@ -3,17 +3,33 @@
  * the figures of a case.
  */
 import { describe, expect, test } from 'vitest'
+import { median } from '../../../../src/operations/bench/search.ts'
 import { timeout } from '../../simulator/series.ts'
 import type { disks } from './cloud.ts'
-import { scenarios } from './scenarios.ts'
+import { type Figures, scenarios } from './scenarios.ts'
 
 type Name = keyof typeof scenarios
 type Disk = keyof typeof disks
-type Limits = Record<string, number>
+
+interface Limits {
+  readonly least?: Figures
+  readonly most?: Figures
+  /** A figure that varies widely with the seed. Its limit is for the median of `seeds`, and all others are for each seed. */
+  readonly byMedian?: string | undefined
+}
+
+const seeds = [1, 2, 3, 4, 5]
 
 /** Each figure of the scenario must be within its limits. No request may fail, no ISR shrink and no leader move. */
-async function expectFigures(name: Name, disk: Disk, { least = {}, most = {} }: { least?: Limits; most?: Limits }) {
-  const figures = await scenarios[name]({ disk })
+async function expectFigures(name: Name, disk: Disk, { byMedian, ...limits }: Limits) {
+  if (byMedian === undefined) return expectWithin(await scenarios[name]({ disk }), limits)
+  const runs: Figures[] = []
+  for (const seed of seeds) runs.push(await scenarios[name]({ disk, seed }))
+  const middle = median(runs.map((figures) => figures[byMedian]!))
+  for (const figures of runs) expectWithin({ ...figures, [byMedian]: middle }, limits)
+}
+
+function expectWithin(figures: Figures, { least = {}, most = {} }: Limits) {
   const within = { ...('errors' in figures && { errors: 0 }), ...('upsets' in figures && { upsets: 0 }), ...most }
   const missed = [
     ...Object.entries(least).flatMap(([key, limit]) => (figures[key]! >= limit ? [] : `${key} is below ${limit}`)),
@@ -25,7 +41,7 @@ async function expectFigures(name: Name, disk: Disk, { least = {}, most = {} }: 
 /** The cases of the gate. All others are long. */
 const gate = ['beside-cleaner gp3-strict', 'stall slow', 'steady-regions gp3']
 
-function check(title: string, name: Name, disk: Disk, limits: Parameters<typeof expectFigures>[2]) {
+function check(title: string, name: Name, disk: Disk, limits: Limits) {
   const tags = gate.includes(`${name} ${disk}`) ? [] : ['long']
   test(`${title} (${name} on ${disk})`, { timeout, tags }, () => expectFigures(name, disk, limits))
 }
@@ -47,7 +63,9 @@ describe('an application hardly notices', () => {
     // Time that a disk without a burst leaves free for commits is lost. In a cluster, a record waits for the slowest of three.
     // The target of the move is a second directory on the same disk, whose scheduler sees no commits.
     const addedP50 = /cluster|node|move/.test(name) ? 8.4 : most.addedP50
-    check(title, name, 'gp3-strict', { most: { ...most, addedP50 }, least: { done: 1, share: 0.3 } })
+    // Beside a node that returns, the seed moves the added p99 between 10 and 22 ms.
+    const byMedian = name === 'beside-returning-node' ? 'addedP99' : undefined
+    check(title, name, 'gp3-strict', { most: { ...most, addedP50 }, least: { done: 1, share: 0.3 }, byMedian })
   }
   for (const disk of ['gp3', 'gp3-strict'] as const) {
     check('the scrubber', 'beside-scrubber', disk, { most, least: { done: 1, share: 0.15 } })
@@ -90,6 +108,9 @@ describe.each(['slow', 'slow-strict'] as const)('beside producers that alone fil
   check('a node catches up on one partition', 'saturated-returning-node-single', disk, { least })
   check('a follower with a slower disk does not hold them back', 'saturated-slow-follower', disk, {
     least: { share: 0.75 },
+    // While producers are slowed for the follower, a disk without a burst can seem short of operations. With some seeds the
+    // other nodes then take turns at writing through the journal, which halves the rate for about 15 s.
+    byMedian: disk === 'slow-strict' ? 'share' : undefined,
   })
   check('checkpoints end before the journal is full, and stop no producer for long', 'saturated-journal', disk, {
     least: { checkpoints: disk === 'slow' ? 2 : 1, producerShare: 0.35 },

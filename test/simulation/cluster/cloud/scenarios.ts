@@ -6,7 +6,7 @@ import { type Background, backlog, cleanerSettings, compaction, move, returningN
 import { Cloud, type CloudOptions } from './cloud.ts'
 import { Application, Blast, type BlastShape, batchOf, Consumers, kib, mib, percentilesOf } from './loads.ts'
 
-type Figures = Record<string, number>
+export type Figures = Record<string, number>
 type Scenario = (options: CloudOptions) => Promise<Figures>
 
 /** Later options win, and settings add up. */
