@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Offset } from '../../../../foundation/base/index.ts'
-import { FileError, type FileHandle } from '../../../../foundation/platform/index.ts'
+import { FileError, type FileHandle, openIfExists } from '../../../../foundation/platform/index.ts'
 import type { LogEnvironment } from '../../environment.ts'
 import { isLeftoverFile, isPartitionFile, removeOwnFile } from '../../own-files.ts'
 import type { PooledFile } from '../../segments/handle-pool.ts'
@@ -84,9 +84,7 @@ export class FolderCopy {
       if (this.#finished.has(name) || isLeftoverFile(name)) continue
       const isClosed = closedOffset === 'all' || Number.parseInt(name, 10) < closedOffset
       if (!isClosed && !name.endsWith('.log')) continue
-      const source = await files.open(join(from, name), 'read').catch((error: unknown) => {
-        if (!(error instanceof FileError && error.systemCode === 'ENOENT')) throw error
-      })
+      const source = await openIfExists(files, join(from, name))
       if (source === undefined) continue // retention or a truncation removed it
       await this.#updateFile(name, source, pace).finally(() => source.close())
       if (isClosed) this.#finished.add(name)
