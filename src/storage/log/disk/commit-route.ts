@@ -51,6 +51,8 @@ const maxHoldMs = 40_000
 const limitWindowsBeforeTrial = 5
 const trialWindows = 2
 const trialIntervalMs = 60_000
+/** Commits overlap if this many run at the same time on average. */
+const minOverlappingCommits = 1.5
 /** The journal is in use if it has this part of the disk's bytes. */
 const journalPart = 0.25
 
@@ -138,7 +140,7 @@ export class CommitRoute {
     const wouldJournalGain =
       !isJournalTried && Math.max(reading.segmentRate, this.#last.segmentRate) < this.#peakRate / 2
     // A single slow window may come from a busy processor. Giving up the peak needs one more.
-    if (wouldJournalGain) return limitWindows > 1 ? 'operations-scarce' : undefined
+    if (wouldJournalGain) return limitWindows > 1 && hasCommitsToJoin(reading) ? 'operations-scarce' : undefined
     return limitWindows > 2 && isLargest ? 'cap-lowered' : undefined
   }
 
@@ -184,6 +186,15 @@ export class CommitRoute {
       this.#journalUsedMs = reading.endMs
     }
   }
+}
+
+/**
+ * The journal saves operations by joining commits. If logs sync themselves one after the other, it has none to join: the
+ * low rate is that of the producers, as while they are slowed for a follower. The journal's own commits never overlap, so
+ * the count says nothing while it is in use.
+ */
+function hasCommitsToJoin(reading: DiskReading): boolean {
+  return reading.runningCommits >= minOverlappingCommits || usesJournal(reading)
 }
 
 function usesJournal({ rate, segmentRate }: DiskReading): boolean {

@@ -41,6 +41,8 @@ export interface DiskReading {
   readonly rate: number
   /** The part of `rate` that did not go to a journal. */
   readonly segmentRate: number
+  /** The mean number of commits that ran at the same time. */
+  readonly runningCommits: number
   /** Windows in a row, up to this one, in which the disk was the limit. */
   readonly limitWindows: number
   /** The end of the last window at the limit. */
@@ -53,6 +55,7 @@ export const noReading: DiskReading = {
   endMs: 0,
   rate: 0,
   segmentRate: 0,
+  runningCommits: 0,
   limitWindows: 0,
   lastLimitMs: Number.NEGATIVE_INFINITY,
   isLimitConfirmed: false,
@@ -167,6 +170,7 @@ export class DiskMeter {
       endMs: nowMs,
       rate: diskBytes / elapsedMs,
       segmentRate: (diskBytes - journalBytes) / elapsedMs,
+      runningCommits: commitMs / elapsedMs,
       limitWindows: isLimit ? last.limitWindows + 1 : 0,
       lastLimitMs: isLimit ? nowMs : last.lastLimitMs,
       isLimitConfirmed: isLimit ? nowMs - last.lastLimitMs < limitMemoryMs : last.isLimitConfirmed,

@@ -108,9 +108,6 @@ describe.each(['slow', 'slow-strict'] as const)('beside producers that alone fil
   check('a node catches up on one partition', 'saturated-returning-node-single', disk, { least })
   check('a follower with a slower disk does not hold them back', 'saturated-slow-follower', disk, {
     least: { share: 0.75 },
-    // While producers are slowed for the follower, a disk without a burst can seem short of operations. With some seeds the
-    // other nodes then take turns at writing through the journal, which halves the rate for about 15 s.
-    byMedian: disk === 'slow-strict' ? 'share' : undefined,
   })
   check('checkpoints end before the journal is full, and stop no producer for long', 'saturated-journal', disk, {
     least: { checkpoints: disk === 'slow' ? 2 : 1, producerShare: 0.35 },

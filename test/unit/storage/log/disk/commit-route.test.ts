@@ -24,6 +24,17 @@ function newDisk(mode: CommitRoute['mode'] = 'auto') {
       route.follow(meter.onCommit(nowMs, 1, true)!)
     }
   }
+  /** Commits of 6.4 ms follow each other, so the disk is busy, but no commit waits for another. */
+  const passOneAtATime = (count: number) => {
+    for (let window = 0; window < count; window++) {
+      tally.add('endedCommits', 56)
+      tally.add('commitMs', 56 * 6.4)
+      tally.add('commitBytes', 56 * 131_072)
+      tally.add('diskBytes', 56 * 131_072)
+      nowMs += windowMs
+      route.follow(meter.onCommit(nowMs, 1, true)!)
+    }
+  }
   const secondsUntil = (isDone: () => boolean, passOne: () => void) => {
     const startMs = nowMs
     while (!isDone() && nowMs < startMs + 600_000) passOne()
@@ -41,7 +52,7 @@ function newDisk(mode: CommitRoute['mode'] = 'auto') {
       () => kibibytes() < 512,
       () => pass(1, 100),
     )
-  return { route, kibibytes, pass, secondsUntil, runShortOfOperations, secondsUntilNextTry }
+  return { route, kibibytes, pass, passOneAtATime, secondsUntil, runShortOfOperations, secondsUntilNextTry }
 }
 
 /** A disk whose producers have filled it at 100 MB/s, so that its logs sync themselves from 32 KiB. */
@@ -83,6 +94,12 @@ test('one slow window at the limit, as a busy processor causes it, does not rais
   pass(2, 40, false)
   pass(1, 40)
   expect(kibibytes()).toBe(32)
+})
+
+test('commits that run one at a time, as those of slowed producers, show no shortage of operations', () => {
+  const { route, kibibytes, passOneAtATime } = fullDisk()
+  passOneAtATime(20)
+  expect([route.state, kibibytes()]).toEqual(['short-of-bytes', 32])
 })
 
 test('after a pause of the producers, large logs that are short of operations return to the journal within a second', () => {
