@@ -5,10 +5,10 @@
 #
 # Settings come as ROOKERY_ or KAFKA_ variables (ROOKERY_LOG_RETENTION_MS=...), or from a file that is mounted: rookery start --config FILE.
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
-COPY scripts/node24/package.json scripts/node24/package.json
+COPY scripts/node/package.json scripts/node/package.json
 # Native packages come prebuilt, so no install script runs. The prune below removes the checkout's own Node.
 RUN npm ci --ignore-scripts
 COPY rolldown.config.ts ./
@@ -19,7 +19,7 @@ RUN node_modules/.bin/rolldown -c \
  && npm pkg set 'dependencies.@aws-sdk/client-s3=^3' \
  && npm prune --omit=dev --ignore-scripts
 
-FROM node:24-slim
+FROM node:26-slim
 # For health checks that call `nc -z`.
 RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of test/apps into node_modules/.cache/apps. A program is built again when its folder changes.
-# usage: scripts/build-apps.sh [name...]    needs javac, mvn, Go 1.21 or newer, pip, cc, c++, micromamba and librdkafka's headers
+# usage: scripts/build-apps.sh [name...]    needs javac, mvn, Go 1.27, pip, cc, c++, micromamba and librdkafka's headers
 set -euo pipefail
 
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"

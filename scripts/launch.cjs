@@ -6,7 +6,7 @@
 const { spawn } = require('node:child_process')
 const { existsSync, realpathSync } = require('node:fs')
 const { join, resolve } = require('node:path')
-const { optionalDependencies } = require('./node24/package.json')
+const { optionalDependencies } = require('./node/package.json')
 
 require('./ensure-installed.cjs')
 

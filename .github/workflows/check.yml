@@ -30,7 +30,7 @@ jobs:
           - system
           - rest
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests mount small disks and make network namespaces. An init process reaps killed nodes.
       options: --privileged --init
     steps:
@@ -67,7 +67,7 @@ jobs:
           fetch-depth: 0 # the chart is upgraded from a released commit
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - uses: azure/setup-helm@v5
       - uses: helm/kind-action@v1

@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 355
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests mount small disks and make network namespaces. An init process reaps killed nodes.
       options: --privileged --init
     steps:

@@ -117,7 +117,7 @@ async function underLoad(
   const [done, { figures }] = await trial.watch(async () => {
     let isWorking = true
     const sampleAll = async () => {
-      for (const sample = rateSampler(producers); isWorking; ) rates.push(await sample())
+      for (const sample = rateSampler(producers); isWorking;) rates.push(await sample())
     }
     const working = work().finally(() => {
       isWorking = false

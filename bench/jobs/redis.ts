@@ -62,7 +62,7 @@ async function openStream(
   const limits = isQueue ? ['COUNT', concurrency] : ['COUNT', 1000, 'NOACK']
   let isOpen = true
   const read = async () => {
-    for (let acknowledging: unknown; isOpen; ) {
+    for (let acknowledging: unknown; isOpen;) {
       const reading = reader.xreadgroup('GROUP', name, 'reader', 'BLOCK', 500, ...limits, 'STREAMS', name, '>')
       const [found] = await Promise.all([reading, acknowledging])
       const entries: [id: string, fields: [string, string]][] = found?.[0][1] ?? []

@@ -60,7 +60,7 @@ export async function openService(side: Side, { callers, pauseMs, concurrency, i
       } while (performance.now() < startMs + seconds * 1000)
     }
     await Promise.all(Array.from({ length: callers }, call))
-    for (const endMs = performance.now() + catchUpTimeoutMs; delays.length < sentCount && performance.now() < endMs; )
+    for (const endMs = performance.now() + catchUpTimeoutMs; delays.length < sentCount && performance.now() < endMs;)
       await sleep(1)
     if (delays.length !== sentCount)
       throw new Error(`${side.name} has handled ${delays.length} of ${sentCount} messages`)

@@ -54,8 +54,7 @@ async function measureLoad({ results }: Context): Promise<void> {
     const records = new KeptRecords(cluster, target.topic, { creates: false })
     const recordOf = (index: number) =>
       keptRecord(keptName('done', `token.${index}`), { result }, { forMs: 86_400_000 })
-    for (let count = 0; count < resultCount; )
-      await records.write(Array.from({ length: 2000 }, () => recordOf(count++)))
+    for (let count = 0; count < resultCount;) await records.write(Array.from({ length: 2000 }, () => recordOf(count++)))
     await node.processes.node(1).stop()
     await node.processes.launch(1).whenServing()
     const startMs = performance.now()

@@ -75,7 +75,7 @@ async function warmUp(
   const elapsedSeconds = (sinceMs: number) => (performance.now() - sinceMs) / 1000
   const startMs = performance.now()
   favourCompiler(nodes[0]!.pid)
-  for (let isCompiling = true; isCompiling || elapsedSeconds(startMs) < seconds; ) {
+  for (let isCompiling = true; isCompiling || elapsedSeconds(startMs) < seconds;) {
     const [beforeMs, compilerBefore] = [performance.now(), compilerSeconds(nodes[0]!.pid)]
     await work()
     isCompiling = compilerSeconds(nodes[0]!.pid) - compilerBefore > maxCompilerShare * elapsedSeconds(beforeMs)

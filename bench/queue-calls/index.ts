@@ -57,7 +57,7 @@ async function fillQueue(bootstrapServers: string, jobCount: number) {
   await using plain = await openQueue(target)
   await using tracked = await openQueue({ ...target, track })
   const add = async (queue: Queue, state: string, optionsOf: (index: number) => AddOptions = () => ({})) => {
-    for (let count = 0; count < jobCount; ) {
+    for (let count = 0; count < jobCount;) {
       const jobs = Array.from({ length: 500 }, () => ({ value, ...optionsOf(count), id: `${state}-${count++}` }))
       await queue.addMany(jobs)
     }

@@ -23,4 +23,4 @@ process.send!({
   rssBytes: process.memoryUsage.rss(),
 } satisfies Embedded)
 await broker.stop()
-process.disconnect()
+process.disconnect!()

@@ -288,7 +288,7 @@ function exchange(port: number, frame: Buffer): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port }, () => socket.write(frame))
     socket.once('error', () => resolve(undefined))
-    socket.once('data', (answer) => {
+    socket.once('data', (answer: Buffer) => {
       socket.destroy()
       resolve(answer)
     })

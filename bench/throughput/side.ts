@@ -117,7 +117,7 @@ export class Side {
 
   /** Waits for the broker's background work. */
   async idle(): Promise<void> {
-    for (const deadlineMs = performance.now() + maxIdleWaitMs; performance.now() < deadlineMs; ) {
+    for (const deadlineMs = performance.now() + maxIdleWaitMs; performance.now() < deadlineMs;) {
       await this.broker.begin()
       await sleep(idleWindowMs)
       if ((await this.broker.end()).cpuSeconds < maxIdleCpuSeconds * this.broker.nodes.length) break

@@ -7,7 +7,7 @@ import { securityFaults } from './security-options.ts'
 import type { SecurityPlan } from './security-plan.ts'
 import { tieredStorageProblems } from './tiered-storage.ts'
 
-/** Early releases of Node 22 are not supported, but they can run an embedded broker and are not refused. */
+/** Only a Node that cannot run the code is refused. Bun and Deno report an older version than the one we support. */
 export function checkNode(): void {
   const version = process.versions.node
   if (Number.parseInt(version, 10) < 22) throw new Error(nodeTooOldMessage(version))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, test } from 'vitest'
 import {
   apis,
@@ -83,8 +83,8 @@ describeWithPeer('kafka-compiled', "the codec, judged by Kafka's own classes", (
       const versions = definition === undefined ? own : sharedVersions(definition, message)
       return versions.map((version) => ({ message, version, values: arbitraryValue(message.fields, version) }))
     })
-    await inBatches(all, ({ message, version, values }, count, runSeed) =>
-      fc.sample(values, { numRuns: count, seed: runSeed }).map((value): Judged => {
+    await inBatches(all, async ({ message, version, values }, count, runSeed) =>
+      (await fc.sample(values, { numRuns: count, seed: runSeed })).map((value): Judged => {
         const content = encode(message, version, value)
         return { message, version, content, check: (verdict) => compare(message, version, verdict, content) }
       }),
@@ -101,8 +101,8 @@ describeWithPeer('kafka-compiled', "the codec, judged by Kafka's own classes", (
         return { message, version, values: arbitraryJson(shape) }
       })
     })
-    await inBatches(all, ({ message, version, values }, count, runSeed) =>
-      fc.sample(values, { numRuns: count, seed: runSeed }).map((value): Judged => {
+    await inBatches(all, async ({ message, version, values }, count, runSeed) =>
+      (await fc.sample(values, { numRuns: count, seed: runSeed })).map((value): Judged => {
         const check = (verdict: Verdict) => {
           if ('fault' in verdict) fail(message, version, verdict.fault, JSON.stringify(value))
           const reader = new Reader(verdict.bytes)
@@ -127,13 +127,14 @@ describeWithPeer('kafka-compiled', "the codec, judged by Kafka's own classes", (
   /** Half of all messages, spread over `sources` evenly. */
   async function inBatches<Source>(
     sources: readonly Source[],
-    make: (source: Source, count: number, runSeed: number) => Judged[],
+    make: (source: Source, count: number, runSeed: number) => Promise<Judged[]>,
   ): Promise<void> {
     const total = Math.ceil(messageCount / 2)
     for (let made = 0, round = 0; made < total; round++) {
       const wanted = Math.min(batchSize, total - made)
       const each = Math.ceil(wanted / sources.length)
-      const judged = sources.flatMap((source, i) => make(source, each, seed + round * sources.length + i))
+      const runs = sources.map((source, i) => make(source, each, seed + round * sources.length + i))
+      const judged = (await Promise.all(runs)).flat()
       const cases = judged.map(({ message, version, content }) => ({ className: className(message), version, content }))
       const verdicts = await judgeAll(peer, cases)
       for (const [i, { check }] of judged.entries()) check(verdicts[i]!)

@@ -251,7 +251,7 @@ function exchangeBytes(port: number, bytes: Buffer, frames: number): Promise<{ r
     const timer = setTimeout(() => end(silence), silenceMs)
     socket.on('error', () => end(closed))
     socket.on('close', () => end(closed))
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       pending = Buffer.concat([pending, chunk])
       while (pending.length >= 4 && pending.length >= 4 + pending.readInt32BE(0)) {
         const size = pending.readInt32BE(0)

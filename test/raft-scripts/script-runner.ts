@@ -334,7 +334,7 @@ export class ScriptRunner {
   /** Readies and deliveries among `ids` (all, when none is given) until nothing moves. */
   #stabilize(ids: readonly number[]): void {
     const nodes = [...this.#nodes.values()].filter(({ id, isUp }) => isUp && (ids.length === 0 || ids.includes(id)))
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false
       for (const node of nodes) {
         node.inProgress = node.core.ready()

@@ -139,7 +139,7 @@ async function inflictOn(cluster: FaultyCluster, fault: string, random: () => nu
 /** One look would depend on the last garbage collection and the last snapshot. */
 async function medianUsageOf(cluster: FaultyCluster, id: number, durationMs: number): Promise<Sample> {
   const looks: Sample[] = []
-  for (const endMs = performance.now() + durationMs - 1000; looks.length === 0 || performance.now() < endMs; ) {
+  for (const endMs = performance.now() + durationMs - 1000; looks.length === 0 || performance.now() < endMs;) {
     looks.push(await usageOf(cluster, id))
     await pause(1000)
   }

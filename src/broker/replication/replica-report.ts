@@ -10,7 +10,7 @@ const maxEpochs = 8
 
 export function logReport(log: PartitionLog, state: ReadableLog['state']): ReadableLog {
   const epochs: EpochEntry[] = []
-  for (let endOffset = log.logEndOffset; endOffset > log.logStartOffset && epochs.length < maxEpochs; ) {
+  for (let endOffset = log.logEndOffset; endOffset > log.logStartOffset && epochs.length < maxEpochs;) {
     const epoch = log.epochForOffset(endOffset - 1)
     if (epoch < 0) break
     endOffset = epoch === 0 ? log.logStartOffset : log.endOffsetForEpoch((epoch - 1) as LeaderEpoch).endOffset

@@ -27,7 +27,7 @@ export async function expireKept(parts: ExpiryParts): Promise<void> {
   const { log, kept, cancellations, config, nowMs, trustedMs } = parts
   if (kept.nextDueMs + expiryLagMs > trustedMs) return
   const expired: DueRecord[] = []
-  for (let sizeBytes = 0; expired.length < maxRecords && sizeBytes < maxBytes; ) {
+  for (let sizeBytes = 0; expired.length < maxRecords && sizeBytes < maxBytes;) {
     const record = kept.takeDue(trustedMs)
     if (record === undefined) break
     expired.push(record)

@@ -141,7 +141,7 @@ export class PendingRecords {
       }
     }
     // The next record is always a child of one that was taken.
-    for (const frontier = this.#queuedCount > 0 ? [0] : []; slots.length < maxCount && frontier.length > 0; ) {
+    for (const frontier = this.#queuedCount > 0 ? [0] : []; slots.length < maxCount && frontier.length > 0;) {
       const position = frontier.reduce((best, each) =>
         this.#isBefore(this.#heap[each]!, this.#heap[best]!) ? each : best,
       )

@@ -79,7 +79,7 @@ export class ScheduleLog {
         if (this.#pace.isSpent) await this.#pace.nextTurn()
         const recordBytes = await this.#open(batch)
         if (this.#seenKeys?.passesOver(recordBytes)) return
-        for (const cursor = new RecordCursor(batch, recordBytes); nextToApply(cursor, tombstones, this.#seenKeys); ) {
+        for (const cursor = new RecordCursor(batch, recordBytes); nextToApply(cursor, tombstones, this.#seenKeys);) {
           const { key, value, headers } = cursor.content()
           apply(key!, { offset: cursor.offset, timestamp: cursor.timestamp, key, value, headers })
           if (this.#pace.isSpent) await this.#pace.nextTurn()
@@ -111,7 +111,7 @@ export class ScheduleLog {
   /** The records at these ascending offsets. Compaction may have removed some. */
   async recordsAt(offsets: Float64Array): Promise<Contents> {
     const found: Contents = new Map()
-    for (let next = 0; next < offsets.length; ) {
+    for (let next = 0; next < offsets.length;) {
       const isAlone = (offsets[next + 1] ?? Number.POSITIVE_INFINITY) - offsets[next]! > nearOffsets
       const maxBytes = isAlone ? singleReadBytes : readBytes
       const range = { fetchOffset: offsets[next]!, endOffset: this.#settledOffset, maxBytes }
@@ -168,7 +168,7 @@ export class ScheduleLog {
       const range = { fetchOffset: this.#scannedOffset, endOffset, maxBytes: readBytes }
       this.#scannedOffset = await this.#read(range, async (batch) => {
         const recordBytes = isPaced ? await this.#open(batch) : openRecordBytes(batch, maxUnpackedBytes)
-        for (const cursor = new RecordCursor(batch, recordBytes); cursor.next(false); ) {
+        for (const cursor = new RecordCursor(batch, recordBytes); cursor.next(false);) {
           const { keyStart, keyBytes, offset } = cursor
           if (keyBytes < 0) continue
           const id = idOf(recordBytes.subarray(keyStart, keyStart + keyBytes))
@@ -183,7 +183,7 @@ export class ScheduleLog {
   async #copy(batch: BatchView, offsets: Float64Array, found: Contents) {
     try {
       const cursor = new RecordCursor(batch, await this.#open(batch))
-      for (let next = 0; next < offsets.length && cursor.next(false); ) {
+      for (let next = 0; next < offsets.length && cursor.next(false);) {
         while (offsets[next]! < cursor.offset) next++
         if (offsets[next] !== cursor.offset) continue
         found.set(offsets[next++]!, { ...cursor.copyContent(), appendedAtMs: cursor.timestamp })

@@ -87,7 +87,7 @@ export class RegistryService {
   }
 
   async clear(): Promise<void> {
-    for (let isEmpty = false; !isEmpty; ) {
+    for (let isEmpty = false; !isEmpty;) {
       isEmpty = await this.#store.change((state) => {
         const records = state.recordsToClear()
         return { records: records.slice(0, maxClearedAtOnce), result: records.length <= maxClearedAtOnce }

@@ -101,7 +101,7 @@ async function untilObserving(cluster: Cluster, id: number, directoryId: Uuid): 
 
 /** Repeats `add` while the leader cannot reach the node. The name of a replaced node may still resolve to its old machine. */
 async function untilReached(cluster: Cluster, add: () => Promise<void>): Promise<void> {
-  for (const retryState = cluster.retryState(); ; ) {
+  for (const retryState = cluster.retryState(); ;) {
     try {
       return await add()
     } catch (error) {

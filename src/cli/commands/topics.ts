@@ -25,7 +25,7 @@ import { parseSettings } from '../settings.ts'
 import { confirmed, note, show, sizeColumn, sizeText, table } from '../terminal/output.ts'
 import { printable } from '../terminal/table.ts'
 
-export type TopicsOptions = ClusterCommandOptions
+type TopicsOptions = ClusterCommandOptions
 
 export interface ListOptions extends TopicsOptions {
   readonly internal?: boolean

@@ -28,7 +28,7 @@ const commandMs = 60_000
 
 /** Throws `DeployError`. */
 export async function runSteps(steps: readonly Step[], run: Run): Promise<void> {
-  for (let index = 0; index < steps.length; ) {
+  for (let index = 0; index < steps.length;) {
     // These steps stop no node, so all hosts do them at once.
     const { kind } = steps[index]!
     const rest = steps.slice(index)

@@ -51,7 +51,7 @@ export async function* scanSegment(
       file: { read: async (target, position) => (await handle.read(target, 0, target.length, position)).bytesRead },
       buffers: new ReadBuffers({ maxIdleBytes: runBytes }),
     }
-    for (let position = 0; position < fileBytes; ) {
+    for (let position = 0; position < fileBytes;) {
       const { batches, endPosition, fault } = await readRun(source, position, fileBytes)
       onRead(endPosition - position)
       if (batches.length > 0) yield batches
@@ -107,7 +107,7 @@ function faultOf(fault: string | undefined): ScanFault | undefined {
 
 async function isZero(file: FileHandle, from: number, to: number): Promise<boolean> {
   const buffer = Buffer.allocUnsafeSlow(chunkBytes)
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const { bytesRead } = await file.read(buffer, 0, Math.min(chunkBytes, to - at), at)
     if (bytesRead === 0) break
     if (buffer.subarray(0, bytesRead).some((byte) => byte !== 0)) return false

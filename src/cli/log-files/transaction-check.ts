@@ -54,7 +54,7 @@ export class TransactionCheck {
 
   /** Consumes the entries up to the batch. Returns the batch's own entry and reports the others. */
   #takeEntries(index: AbortedIndex, view: BatchView, isAbort: boolean): AbortedTransaction | undefined {
-    for (const end = index.countBelow(view.lastOffset + 1); this.#next < end; ) {
+    for (const end = index.countBelow(view.lastOffset + 1); this.#next < end;) {
       const position = this.#next * abortedEntryBytes
       const entry = index.at(this.#next++)
       if (isAbort && entry.lastOffset === view.lastOffset && entry.producerId === view.producerId) return entry

@@ -41,10 +41,10 @@ export function tuneCollector(dataThreadCount: number): void {
   observer.observe({ type: 'gc' })
 }
 
-/** A growth factor of 1 is tested only with the V8 of Node 24. A size that the user has chosen stays. */
+/** A growth factor of 1 is tested only with the V8 of Node 26. A size that the user has chosen stays. */
 function mayLimitYoungGeneration(): boolean {
   const options = [...process.execArgv, process.env.NODE_OPTIONS].join(' ')
-  return process.versions.v8.startsWith('13.6.') && !/--[\w-]*semi[-_]space/.test(options)
+  return process.versions.v8.startsWith('14.6.') && !/--[\w-]*semi[-_]space/.test(options)
 }
 
 function heapSizes(): { readonly oldBytes: number; readonly semiSpaceBytes: number } {

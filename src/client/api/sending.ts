@@ -24,8 +24,8 @@ const defaultTransactionTimeoutMs = 60_000
 /** A coordinator keeps each transactional id for days, so transactions without an id share a few. */
 const maxPrivateIds = 32
 
-const sendChannel = tracingChannel<unknown, { topic: string; record: NewRecord }>('rookery.client.send')
-const transactionChannel = tracingChannel<unknown, { id: string | undefined }>('rookery.client.transaction')
+const sendChannel = tracingChannel<{ topic: string; record: NewRecord }>('rookery.client.send')
+const transactionChannel = tracingChannel<{ id: string | undefined }>('rookery.client.transaction')
 
 /** The `send` and `transaction` of one client. */
 export class Sending {

@@ -47,7 +47,7 @@ export async function probeOffsets(
   const { clock } = cluster.platform
   let startMs = clock.monotonic()
   const answers = new Map<string, OffsetAnswer>()
-  for (let left = topicPartitions; left.length > 0; ) {
+  for (let left = topicPartitions; left.length > 0;) {
     const byLeader = new Map<number, TopicPartition[]>()
     for (const topicPartition of left) {
       try {

@@ -70,7 +70,7 @@ function oidOf(bytes: Buffer): string {
 
 function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = []
-  for (let position = 0; position < bytes.length; ) {
+  for (let position = 0; position < bytes.length;) {
     const first = bytes.readUInt8(position + 1)
     const lengthBytes = first < 0x80 ? 0 : first - 0x80
     const start = position + 2 + lengthBytes

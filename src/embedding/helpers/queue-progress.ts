@@ -35,7 +35,7 @@ export class QueueProgress {
     describe: (timeoutMs: number) => Promise<string>,
   ): Promise<T> {
     let totalMs = 0
-    for (let nextMs = timeoutOf(options); ; ) {
+    for (let nextMs = timeoutOf(options); ;) {
       totalMs += nextMs
       try {
         return await this.#observation.until(nextMs, check, () => describe(totalMs))

@@ -90,7 +90,7 @@ class CallCount {
 
   /** Resolves after two turns of the loop without a pending call, which lets two levels of continuations run. */
   async settled(timers: Timers): Promise<void> {
-    for (let quietTurns = 0; quietTurns < 2; ) {
+    for (let quietTurns = 0; quietTurns < 2;) {
       await nextTurn(timers)
       if (this.#pending === 0) {
         quietTurns++

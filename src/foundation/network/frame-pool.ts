@@ -67,7 +67,7 @@ export class FramePool {
     const sizeBytes = classes[index]!
     this.#lentBytes -= sizeBytes
     // Buffers of other sizes make room, or those of an earlier load would fill the pool forever.
-    for (let other = 0; other < classes.length && this.#freeBytes + sizeBytes > maxFreeBytes; ) {
+    for (let other = 0; other < classes.length && this.#freeBytes + sizeBytes > maxFreeBytes;) {
       if (other === index || this.#takeFree(other) === undefined) other++
     }
     if (this.#freeBytes + sizeBytes > maxFreeBytes) return

@@ -5,8 +5,7 @@ export type Frame = ({ readonly id: number } | { readonly guid: string }) & { re
 
 /** A record's headers. Many of them are not a list, and can only be looked up, as the protocol's `EncodedHeaders`. */
 export type RecordHeaders =
-  | readonly RecordHeader[]
-  | { named(name: string): readonly [first: RecordHeader, last: RecordHeader] | undefined }
+  readonly RecordHeader[] | { named(name: string): readonly [first: RecordHeader, last: RecordHeader] | undefined }
 
 interface RecordHeader {
   readonly key: string

@@ -36,7 +36,7 @@ export async function lacksKeys(
         if (!hasValue) live.delete(hash)
         else if (isSampled(hash)) live.add(hash)
       }
-      for (; live.size > maxKeys; ) {
+      for (; live.size > maxKeys;) {
         sampleBits++
         for (const hash of live) if (!isSampled(hash)) live.delete(hash)
       }

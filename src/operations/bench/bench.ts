@@ -344,7 +344,7 @@ class Run {
     const busyShares: number[] = []
     let previousMs = this.#elapsedMs()
     let giveUpMs = Number.POSITIVE_INFINITY
-    for (let isRunning = true; isRunning; ) {
+    for (let isRunning = true; isRunning;) {
       isRunning = (await within(this.#cluster.platform.timers, sampleIntervalMs, running)) === 'overdue'
       const samples = await this.#sample()
       if (this.#endReason !== undefined) await Promise.all(this.#loads.map(({ handle }) => handle.stop()))

@@ -25,8 +25,7 @@ export interface Chunk extends TopicPartition {
 
 /** `reason` is for people. After a retriable failure the sink's end is unknown, so the caller asks for it again. */
 export type ChunkResult =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly isRetriable: boolean; readonly reason: string }
+  { readonly ok: true } | { readonly ok: false; readonly isRetriable: boolean; readonly reason: string }
 
 /** The destination of a `Follower`: a cluster, or a backup. It remembers the position, so the follower keeps no state. */
 export interface BatchSink {

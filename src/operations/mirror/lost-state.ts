@@ -130,7 +130,7 @@ async function sharedHistoryOf(topicPartition: TopicPartition, theirs: Range, ou
 
 /** Compares the records at the first offset that has one in both ranges. */
 async function compareFirst(topicPartition: TopicPartition, theirs: Range, ours: Range) {
-  for (let { from } = ours; ; ) {
+  for (let { from } = ours; ;) {
     const own = await firstRecordIn(topicPartition, { ...ours, from })
     const other = own && (await firstRecordIn(topicPartition, { ...theirs, from: own.offset }))
     if (own === undefined || other === undefined) return undefined

@@ -79,7 +79,7 @@ export async function* recordsIn(
 ): AsyncGenerator<FetchedRecord, undefined> {
   const readLimits = { maxWaitMs: 100, maxBytes, partitionMaxBytes: maxBytes, isolationLevel }
   const name = partitionName(topicPartition)
-  for (let fetchOffset = from; fetchOffset < end; ) {
+  for (let fetchOffset = from; fetchOffset < end;) {
     const batches = await cluster.retrying(async () => {
       const leader = await cluster.leaderOf(topicPartition.topic, topicPartition.partition)
       const position = { ...topicPartition, fetchOffset, currentLeaderEpoch: cluster.leaderEpochOf(topicPartition) }

@@ -102,7 +102,7 @@ async function readReplicas(cluster: Cluster, topics: readonly string[] | null) 
         if (isPermissionFault(error)) return []
         throw error
       })
-  for (let before = await list(); ; ) {
+  for (let before = await list(); ;) {
     const all = await cluster.allTopics()
     const metadata: TopicMetadata[] = topics === null ? [...all] : []
     for (const name of topics ?? []) metadata.push(await cluster.topic(name))

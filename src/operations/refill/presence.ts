@@ -147,7 +147,7 @@ class LiveBatches {
 
   /** True if the partition has a record at each of these offsets. */
   async fills({ firstOffset, endOffset }: Loss): Promise<boolean> {
-    for (let offset = firstOffset; offset < endOffset; ) {
+    for (let offset = firstOffset; offset < endOffset;) {
       const batch = await this.#seek(offset)
       if (batch === undefined || batch.baseOffset > offset || batch.recordCount <= batch.lastOffsetDelta) return false
       offset = batch.lastOffset + 1

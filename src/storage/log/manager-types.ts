@@ -90,13 +90,7 @@ export interface LogDirectoryStatus extends LogDirectoryState {
 
 /** 'there': the partition stays in that directory. 'not-here': this broker has no such partition yet. */
 export type MoveAnswer =
-  | 'moving'
-  | 'there'
-  | 'not-here'
-  | 'directory-not-found'
-  | 'directory-offline'
-  | 'partition-offline'
-  | 'name-too-long'
+  'moving' | 'there' | 'not-here' | 'directory-not-found' | 'directory-offline' | 'partition-offline' | 'name-too-long'
 
 export interface LogSpec {
   readonly topic: string

@@ -57,7 +57,7 @@ export class SliceReader {
     const chunks: Buffer[] = []
     const aborted = new Map<Offset, AbortedTransaction>()
     let [offset, roomBytes] = [fetchOffset, maxBytes]
-    for (let loaded = first; ; ) {
+    for (let loaded = first; ;) {
       const limit = Math.min(endOffset, loaded.extent.endOffset)
       const cut = cutBatches(loaded.bytes, offset, limit, roomBytes, minOneBatch && loaded === first)
       if (cut.bytes.length === 0) break

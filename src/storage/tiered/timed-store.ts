@@ -38,7 +38,7 @@ export class TimedStore {
 
   /** Each page has its own timeout, so a listing may be of any length. */
   async *pages(prefix: string, firstAfter?: string): AsyncIterable<readonly StoredObject[]> {
-    for (let after = firstAfter; ; ) {
+    for (let after = firstAfter; ;) {
       const page = await this.#call('list', 0, (signal) => this.#store.list(prefix, { after, limit: pageSize }, signal))
       yield page
       if (page.length < pageSize) return

@@ -179,7 +179,7 @@ export function sendingCases(stage: Stage): void {
     const topic = await stage.topic()
     await using kafka = await stage.connect()
     const results: unknown[] = []
-    const channel = tracingChannel<unknown, { record: NewRecord; result?: unknown }>('rookery.client.send')
+    const channel = tracingChannel<{ record: NewRecord; result?: unknown }>('rookery.client.send')
     const ignore = () => undefined
     const subscriber: Parameters<typeof channel.subscribe>[0] = {
       start: (context) => Object.assign(context, { record: { ...context.record, headers: { traceparent: 'a' } } }),

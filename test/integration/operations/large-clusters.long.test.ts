@@ -43,7 +43,7 @@ async function copyCommand(way: (typeof ways)[number], source: Broker, folder: s
 async function refuseToOpen({ broker: { faults }, client }: Awaited<ReturnType<typeof start>>, topic: string) {
   const resources = [{ resourceType: resourceTypes.topic, resourceName: topic, configurationKeys: ['mirror.state'] }]
   const pauseSearch = () => faults.delay({ api: 'DescribeProducers', times: 1 }, inTime.timeout)
-  for (let pause = pauseSearch(); ; ) {
+  for (let pause = pauseSearch(); ;) {
     await until(() => pause.hits > 0, 'a search for open transactions', inTime.timeout)
     const { results } = await client.request(apis.DescribeConfigs, 4, { resources })
     if (results[0]!.configs[0]?.value === 'closing') {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { uuidFromBytes } from '../../../src/foundation/base/index.ts'
 import type { FieldShape } from './definitions.ts'
 

@@ -46,7 +46,7 @@ async function endState(transport: Transport, transactionalId: string): Promise<
 /** Resolves with undefined unless the partition can be read up to its high watermark. */
 async function readStableLog(transport: Transport, partition: number): Promise<FinalRecord[] | undefined> {
   const reads = []
-  for (let position = 0, endOffset = 1; position < endOffset; ) {
+  for (let position = 0, endOffset = 1; position < endOffset;) {
     const read = await fetchCommitted(transport, partition, position)
     if (read === undefined || read.lastStableOffset < read.highWatermark) return undefined
     if (read.endOffset === position && position < read.highWatermark) return undefined

@@ -69,7 +69,7 @@ export class TableWriter {
 /** Reads the table from offset 0. Resolves with undefined after an error. */
 export async function readTable(transport: Transport): Promise<Table | undefined> {
   const rows = new Map<string, number>()
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const read = await fetchCommitted(transport, 0, position, 0, table.topic)
     if (read === undefined) return undefined
     for (const { key, value, offset } of read.records) {

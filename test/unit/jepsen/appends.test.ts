@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { judgeAppends } from '../../jepsen/judge/appends.ts'
 import type { Append, FinalLog } from '../../jepsen/judge/history.ts'
@@ -111,12 +111,12 @@ describe('the judge of appends', () => {
     expect(found.at(-1)!.message).toBe('and 90 more')
   })
 
-  test('agrees with the definition of linearizability on any small history', () => {
+  test('agrees with the definition of linearizability on any small history', async () => {
     const spans = fc.array(fc.tuple(fc.integer({ max: 20, min: 0 }), fc.integer({ max: 10, min: 1 }), fc.boolean()), {
       minLength: 1,
       maxLength: 6,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(spans, (list) => {
         const appends = list.map(([fromMs, lengthMs, isKnown], index) =>
           append(

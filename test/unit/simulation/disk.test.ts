@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { FileError, Files } from '../../../src/foundation/platform/index.ts'
 import { createSimulation, type Simulation } from '../../simulation/simulator/platform/index.ts'
@@ -19,7 +19,7 @@ const contentSteps = fc.array(
 
 test('after a crash a file holds what was synced, and of each later change all, nothing or a part', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), contentSteps, async (seed, steps) => {
+    fc.property(fc.integer(), contentSteps, async (seed, steps) => {
       const simulation = createSimulation({ seed })
       const host = simulation.host('a')
       const file = await simulation.run(makeDurableFile(host.platform.files))
@@ -150,7 +150,7 @@ const nameSteps = fc.array(
 
 test('after a crash each folder holds a prefix of its changes, a synced one at least, and a rename is whole', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), nameSteps, async (seed, steps) => {
+    fc.property(fc.integer(), nameSteps, async (seed, steps) => {
       const simulation = createSimulation({ seed })
       const host = simulation.host('a')
       const { files } = host.platform

@@ -11,13 +11,7 @@ export type GroupType = 'classic' | 'consumer' | 'share'
 
 /** Only classic groups prepare and complete a rebalance. Only consumer groups are Assigning or Reconciling. */
 export type GroupState =
-  | 'Empty'
-  | 'PreparingRebalance'
-  | 'CompletingRebalance'
-  | 'Assigning'
-  | 'Reconciling'
-  | 'Stable'
-  | 'Dead'
+  'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead'
 
 /** Why the coordinator of the group cannot be asked here and now. Worth a retry. */
 export type CoordinatorRefusal = 'not-coordinator' | 'coordinator-load-in-progress' | 'coordinator-not-available'

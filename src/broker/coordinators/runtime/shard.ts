@@ -5,14 +5,10 @@ import type { Answer, StateMachine } from './state-machine.ts'
 
 /** Failures of the runtime itself. All but the last are retriable. */
 export type RuntimeFailure =
-  | 'not-coordinator'
-  | 'coordinator-load-in-progress'
-  | 'coordinator-not-available'
-  | 'record-too-large'
+  'not-coordinator' | 'coordinator-load-in-progress' | 'coordinator-not-available' | 'record-too-large'
 
 export type RuntimeResult<T, Refusal = never> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly reason: RuntimeFailure | Refusal }
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: RuntimeFailure | Refusal }
 
 export type Settlement = RuntimeResult<unknown, ProducerRefusal>
 

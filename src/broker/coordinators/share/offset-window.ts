@@ -19,14 +19,7 @@ export interface Offsets {
  * 'given-up' is an acceptance after the worker has written the dead letter.
  */
 export type Cause =
-  | 'accepted'
-  | 'given-up'
-  | 'cancelled'
-  | 'rejected'
-  | 'exhausted'
-  | 'dead-lettered'
-  | 'skipped'
-  | 'deleted'
+  'accepted' | 'given-up' | 'cancelled' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped' | 'deleted'
 
 export interface Range extends Offsets {
   readonly state: 'available' | 'postponed' | 'acquired' | 'archiving' | 'finished'

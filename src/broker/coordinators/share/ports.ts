@@ -10,8 +10,7 @@ export interface SharePartitionKey {
 }
 
 export type ShareStateResult<T = object> =
-  | ({ readonly ok: true } & T)
-  | { readonly ok: false; readonly error: ErrorName; readonly message?: string | undefined }
+  ({ readonly ok: true } & T) | { readonly ok: false; readonly error: ErrorName; readonly message?: string | undefined }
 
 export interface ShareStateSummary {
   readonly stateEpoch: number

@@ -146,7 +146,7 @@ function cut(batch: BatchView, planned: readonly AcquiredRecords[]): Buffer | un
   let end = 0
   let recordCount = 0
   try {
-    for (const cursor = new RecordCursor(batch, recordBytes); cursor.next() && cursor.offset <= lastOffset; ) {
+    for (const cursor = new RecordCursor(batch, recordBytes); cursor.next() && cursor.offset <= lastOffset;) {
       if (cursor.offset < firstOffset) continue
       if (recordCount++ === 0) start = cursor.start
       end = cursor.end

@@ -53,8 +53,7 @@ import type {
 } from './types.ts'
 
 export type TransactionTimer =
-  | { readonly kind: 'timeout'; readonly transactionalId: string }
-  | { readonly kind: 'expire-ids' }
+  { readonly kind: 'timeout'; readonly transactionalId: string } | { readonly kind: 'expire-ids' }
 
 /** A task is a prepared transaction whose markers must be sent. */
 export type Effects = Outcome<TransactionRecord, TransactionTimer, Transaction>

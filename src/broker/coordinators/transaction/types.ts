@@ -47,5 +47,4 @@ export type TransactionRefusal =
   | 'unknown-server-error'
 
 export type Result<T, Refusal = never> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly reason: TransactionRefusal | Refusal }
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: TransactionRefusal | Refusal }

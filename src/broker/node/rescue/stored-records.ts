@@ -66,7 +66,7 @@ async function endOf(log: ReadableLog): Promise<{ endOffset: Offset; timestamp: 
   const segment = log.segments.findLast(({ sizeBytes }) => sizeBytes > 0)
   if (segment === undefined) return end
   let position = segment === log.segments.at(-1) ? log.tailPosition : 0
-  for (let sizeBytes = chunkBytes; sizeBytes <= maxBatchBytes; ) {
+  for (let sizeBytes = chunkBytes; sizeBytes <= maxBatchBytes;) {
     const bytes = await log.read(segment, position, sizeBytes)
     let at = 0
     while (checkBatch(bytes, at, bytes.length) === 'ok') {

@@ -31,8 +31,7 @@ interface ThreadOptions extends ReplicasOptions, ReplicaPorts {
 
 /** The first thread answers every API. A data thread forwards the requests that need more than its replicas. */
 type ThreadServices =
-  | { readonly services: ApiServices }
-  | { readonly services: DataServices; readonly forwarding: Forwarding }
+  { readonly services: ApiServices } | { readonly services: DataServices; readonly forwarding: Forwarding }
 
 /** The parts that every thread with partitions has: the first one, and each data thread. */
 export interface ThreadParts {

@@ -34,9 +34,7 @@ export interface ResumeRequest {
 }
 
 export type FetchSessionRefusal =
-  | 'fetch-session-id-not-found'
-  | 'invalid-fetch-session-epoch'
-  | 'fetch-session-topic-id-error'
+  'fetch-session-id-not-found' | 'invalid-fetch-session-epoch' | 'fetch-session-topic-id-error'
 
 /** Result of resuming a session: it continues with the next epoch, it has become empty, or the request is refused. */
 export type ResumeOutcome =

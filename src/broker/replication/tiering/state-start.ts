@@ -58,7 +58,7 @@ export async function epochsFromLogStart(
   const { logStartOffset } = leader
   if (stored[0]!.startOffset <= logStartOffset) return [...stored]
   const epochs = stored.slice(1)
-  for (let { epoch } = stored[0]!; ; ) {
+  for (let { epoch } = stored[0]!; ;) {
     const before = epoch > 0 ? await leader.endOf((epoch - 1) as LeaderEpoch) : undefined
     const startOffset = Math.max(logStartOffset, before?.endOffset ?? 0)
     // The leader's log start has moved meanwhile.

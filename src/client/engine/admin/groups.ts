@@ -40,7 +40,7 @@ export async function listGroups(cluster: Cluster): Promise<readonly GroupListin
 
 async function groupsOf(cluster: Cluster, coordinatorId: number): Promise<GroupListing[]> {
   const connection = await cluster.watched(coordinatorId)
-  for (const retryState = cluster.retryState(); ; ) {
+  for (const retryState = cluster.retryState(); ;) {
     const { errorCode, groups } = await connection.call(apis.ListGroups, {})
     if (errorCode === 0) {
       const listed = groups.map((group) => listingOf(group, coordinatorId))

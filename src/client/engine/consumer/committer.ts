@@ -99,7 +99,7 @@ export class Committer {
   async run(): Promise<void> {
     const { platform, mode, retries } = this.#options
     const intervalMs = typeof mode === 'object' ? transactionIntervalMs : commitIntervalMs
-    for (let dueMs = 0; !this.#isClosed; ) {
+    for (let dueMs = 0; !this.#isClosed;) {
       const waitMs = this.#dirty.length === 0 ? maxTimerMs : this.#isUrgent ? 0 : dueMs - platform.clock.monotonic()
       if (waitMs > 0) {
         await this.#alarm.sleep(waitMs)

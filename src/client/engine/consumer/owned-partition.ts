@@ -153,7 +153,7 @@ export class OwnedPartition {
     let sizeBytes = 0
     let last: Passed | undefined
     const mayTake = this.isLost || this.window.finished.offset >= 0
-    for (let isOrphan = false; mayTake && this.#passed.length > 0 && (sizeBytes < maxBytes || isOrphan); ) {
+    for (let isOrphan = false; mayTake && this.#passed.length > 0 && (sizeBytes < maxBytes || isOrphan);) {
       isOrphan = this.#orphanCount > 0
       if (isOrphan) this.#orphanCount--
       last = this.#passed.popFront()!

@@ -75,7 +75,7 @@ export class Subscription {
 
   /** Refreshes until `close`, and calls `onChange` after each change. A named topic that is missing counts as a failure. */
   async watch(retries: Retries, onChange: () => void): Promise<void> {
-    for (let failure: unknown = this.#missing(); ; ) {
+    for (let failure: unknown = this.#missing(); ;) {
       if (failure === undefined) {
         retries.reset()
         await this.#alarm.sleep(this.refreshMs)

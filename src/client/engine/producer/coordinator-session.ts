@@ -228,7 +228,7 @@ export class CoordinatorSession implements ProducerTransaction {
         : ({ kind: 'group', key: groupId } as const)
     const name = `${role.kind} ${role.key}`
     const retryState = cluster.retryState()
-    for (let busyCount = 0; ; ) {
+    for (let busyCount = 0; ;) {
       try {
         const nodeId = this.#coordinators.get(name) ?? (await cluster.coordinatorIdOf(role.key, role.kind))
         this.#coordinators.set(name, nodeId)

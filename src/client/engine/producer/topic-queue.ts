@@ -183,7 +183,7 @@ export async function knownOrCreated(
   } catch (unknown) {
     if (!(unknown instanceof UnknownTopicError)) throw unknown
     const endMs = cluster.awake.clock.monotonic() + cluster.timeoutMs
-    for (let isCreating = false; ; ) {
+    for (let isCreating = false; ;) {
       try {
         return { topic: await cluster.topic(name, { create: true }), isCreated: true }
       } catch (error) {

@@ -37,7 +37,7 @@ export async function encodeSnapshot(image: MetadataImage, yieldTurn: () => Prom
 /** Throws `MetadataFormatError` where the data isn't what `encodeSnapshot` writes. */
 export function* decodeSnapshot(data: Uint8Array): Generator<MetadataRecord> {
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength)
-  for (let position = 0; position < data.length; ) {
+  for (let position = 0; position < data.length;) {
     const left = data.length - position - lengthBytes
     if (left < 0) throw new MetadataFormatError(`Metadata snapshot ends inside a chunk's length, at ${position}`)
     const length = view.getUint32(position)

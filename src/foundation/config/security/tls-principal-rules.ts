@@ -15,7 +15,7 @@ export type PrincipalRule =
 /** Returns the rules, or what is wrong with them. Kafka skips a malformed rule, which silently changes user names. */
 export function parsePrincipalRules(text: string): readonly PrincipalRule[] | string {
   const rules: PrincipalRule[] = []
-  for (let rest = text.replace(/^[\s,]+/, ''); rest !== ''; ) {
+  for (let rest = text.replace(/^[\s,]+/, ''); rest !== '';) {
     const found = /^(?:DEFAULT\s*|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU])?[^,]*)(?:,[\s,]*|$)/.exec(rest)
     if (found === null) return `cannot read ${shortened(rest)}; expected DEFAULT and RULE:pattern/replacement/[LU]`
     const [whole, pattern, replacement = '', letterCase] = found

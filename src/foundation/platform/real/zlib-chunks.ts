@@ -65,7 +65,7 @@ function* decode(codec: ZlibCodec, decoder: Decoder, input: Input): Iterable<Buf
   const { engine, output } = decoder
   let isReusable = false
   try {
-    for (let room = 0; room === 0; ) {
+    for (let room = 0; room === 0;) {
       const { rest } = input
       engine._handle.writeSync(noFlush, rest, 0, rest.length, output, 0, chunkBytes)
       if (engine.errored) throw engine.errored

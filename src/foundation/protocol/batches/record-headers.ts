@@ -43,7 +43,7 @@ export class EncodedHeaders implements Iterable<RecordHeader> {
   }
 
   *[Symbol.iterator](): Iterator<RecordHeader> {
-    for (const reader = new VarintReader(this.bytes); reader.position < reader.end; ) yield readHeader(reader)
+    for (const reader = new VarintReader(this.bytes); reader.position < reader.end;) yield readHeader(reader)
   }
 
   /** The first and the last header of a name. They are one object if the name occurs once. */
@@ -60,7 +60,7 @@ export class EncodedHeaders implements Iterable<RecordHeader> {
     // The runtime's search is many times faster than a walk, and usually rules out most of the bytes.
     const maxKeyStart = this.bytes.lastIndexOf(name)
     let [first, last] = [-1, -1]
-    for (const cursor = new HeaderCursor(this.bytes); cursor.next() && cursor.keyStart <= maxKeyStart; ) {
+    for (const cursor = new HeaderCursor(this.bytes); cursor.next() && cursor.keyStart <= maxKeyStart;) {
       if (!cursor.hasKey(name)) continue
       if (first < 0) first = cursor.start
       last = cursor.start
@@ -133,7 +133,7 @@ export function hasHeaderValue(headers: RecordHeaders, name: string, value: Buff
   if (!(headers instanceof EncodedHeaders))
     return headers.some((each) => each.key === name && each.value?.equals(value))
   const key = Buffer.from(name)
-  for (const cursor = new HeaderCursor(headers.bytes); cursor.next(); ) {
+  for (const cursor = new HeaderCursor(headers.bytes); cursor.next();) {
     if (cursor.hasKey(key) && cursor.hasValue(value)) return true
   }
   return false
@@ -209,7 +209,7 @@ export function filterHeaders<Header extends { readonly key: string }>(
 function filtered({ bytes }: EncodedHeaders, isKept: (cursor: HeaderCursor) => boolean): EncodedHeaders {
   const kept = Buffer.allocUnsafe(bytes.length)
   let [count, end, runStart] = [0, 0, 0]
-  for (const cursor = new HeaderCursor(bytes); cursor.next(); ) {
+  for (const cursor = new HeaderCursor(bytes); cursor.next();) {
     if (isKept(cursor)) count++
     else {
       end = copyBytes(bytes, runStart, cursor.start, kept, end)

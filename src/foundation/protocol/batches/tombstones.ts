@@ -9,7 +9,7 @@ export function hasOnlyTombstones(
   recordBytes: Buffer,
   test: (bytes: Buffer, keyStart: number, keyBytes: number) => boolean,
 ): boolean {
-  for (const reader = new VarintReader(recordBytes); reader.position < reader.end; ) {
+  for (const reader = new VarintReader(recordBytes); reader.position < reader.end;) {
     const end = beginRecord(reader)
     // The deltas of the timestamp and of the offset.
     reader.position = afterVarint(recordBytes, afterVarint(recordBytes, reader.position))

@@ -89,7 +89,7 @@ function addPartition(partition: CheckedResponse['partitions'][number]): void {
 }
 
 function addBatches(bytes: Buffer): void {
-  for (let at = 0; at + uncoveredBytes <= bytes.length; ) {
+  for (let at = 0; at + uncoveredBytes <= bytes.length;) {
     const length = int32At(bytes, at + 8) >>> 0
     add(int32At(bytes, at))
     add(int32At(bytes, at + 4))

@@ -51,7 +51,7 @@ export class ChunkReader implements FieldReader {
   }
 
   skip(count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       if (!this.hasMore()) throw new CorruptBatchError('Record ends in the middle of a value')
       const step = Math.min(left, this.chunk.end - this.chunk.position)
       this.chunk.position += step

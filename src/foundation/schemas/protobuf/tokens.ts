@@ -130,7 +130,7 @@ export class Tokens {
   }
 
   #skipBlanks(from: number): number {
-    for (let position = from; ; ) {
+    for (let position = from; ;) {
       blanks.lastIndex = position
       position += blanks.exec(this.#text)![0].length
       if (!this.#text.startsWith('/*', position)) return position

@@ -88,7 +88,7 @@ export function coverOf(
   const { generation, startOffset } = range
   const endOffset = Math.min(range.endOffset, maxEndOffset)
   const cover = { slices: [] as Slice[], gaps: [] as Gap[] }
-  for (let covered = startOffset; ; ) {
+  for (let covered = startOffset; ;) {
     for (const slice of slicesFrom(own, generation, covered)) {
       if (covered >= maxEndOffset) return cover
       cover.slices.push(slice)

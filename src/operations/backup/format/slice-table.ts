@@ -49,7 +49,7 @@ export class SliceTable {
 
   find(name: SliceName): Slice | undefined {
     const wanted = [name.generation, name.firstOffset, name.endOffset, name.leaderEpoch, name.maxTimestamp]
-    for (let [low, high] = [0, this.length]; low < high; ) {
+    for (let [low, high] = [0, this.length]; low < high;) {
       const middle = (low + high) >>> 1
       const order = compareRows(this.cells, middle, wanted, 0)
       if (order === 0) return this.at(middle)

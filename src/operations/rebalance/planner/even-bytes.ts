@@ -44,7 +44,7 @@ class ByteBalance {
     const brokers = [...bytes.keys()]
     let hasChanged = false
     // A pair of brokers needs another look only if one of them has changed.
-    for (let changed = new Set(brokers); changed.size > 0; ) {
+    for (let changed = new Set(brokers); changed.size > 0;) {
       const before = changed
       changed = new Set()
       brokers.sort((left, right) => bytes[right]! - bytes[left]!)
@@ -106,7 +106,7 @@ class ByteBalance {
 /** Removes and returns the first of `sets`, which are sorted by size, with a size in the range. */
 function takeSmallest(sets: ReplicaSet[], minBytes: number, maxBytes: number): ReplicaSet | undefined {
   let low = 0
-  for (let high = sets.length; low < high; ) {
+  for (let high = sets.length; low < high;) {
     const middle = (low + high) >> 1
     if (sets[middle]!.bytes < minBytes) low = middle + 1
     else high = middle

@@ -22,7 +22,7 @@ export interface Spreadable {
  */
 export function spreadEvenly(items: readonly Spreadable[], brokerCount: number): void {
   const graph = new BrokerGraph(items, brokerCount)
-  for (let hasChanged = true; hasChanged; ) {
+  for (let hasChanged = true; hasChanged;) {
     hasChanged = false
     for (const start of graph.fullestFirst()) hasChanged = graph.relieve(start) || hasChanged
   }

@@ -305,7 +305,7 @@ function recordsAtFault(
 ): NonNullable<Refused['recordErrors']> {
   const errors: { batchIndex: number; message: string }[] = []
   let batchIndex = 0
-  for (const record = new RecordCursor(view, recordBytes); record.next(false); ) {
+  for (const record = new RecordCursor(view, recordBytes); record.next(false);) {
     if (isAtFault(record)) errors.push({ batchIndex, message })
     if (errors.length === maxRecordErrors) break
     batchIndex++

@@ -161,7 +161,7 @@ async function collectBatchKeys(compaction: Compaction, view: BatchView): Promis
 async function openWhole({ environment, pace }: Compaction, view: BatchView): Promise<Buffer | undefined> {
   try {
     const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
-    for (const cursor = new RecordCursor(view, recordBytes); cursor.next(); ) {
+    for (const cursor = new RecordCursor(view, recordBytes); cursor.next();) {
       const turn = pace.spend(recordUnits / 4)
       if (turn !== undefined) await turn
     }

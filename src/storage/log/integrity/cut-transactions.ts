@@ -189,7 +189,7 @@ async function resultsByMarkers(open: ReadonlyMap<ProducerId, Offset>, cut: Cut)
   }
   for (const { baseOffset, sizeBytes: to, use } of segments) {
     await use(async (file) => {
-      for (let from = baseOffset === found.segment ? found.position : 0; from < to && results.size < open.size; ) {
+      for (let from = baseOffset === found.segment ? found.position : 0; from < to && results.size < open.size;) {
         const { endPosition, fault } = await scanBatches({ file, buffers, from, to, verifyCrc: true, visit })
         if (fault === undefined) return
         const next = await nextBatchAfter(file, endPosition, to)

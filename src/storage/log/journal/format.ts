@@ -144,7 +144,7 @@ export interface Entry {
 }
 
 export function* entriesOf({ entries }: Commit): Generator<Entry> {
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const start = at + entryHeaderBytes + entries.readUInt16LE(at + 16)
     const end = start + entries.readUInt32LE(at)
     yield {

@@ -172,7 +172,7 @@ export class ProducerMemory {
     const { clock, timers } = this.#options
     let room = producersPerTurn
     for (const log of logs) {
-      for (let left = log.count; left > 0; ) {
+      for (let left = log.count; left > 0;) {
         const count = Math.min(left, room)
         log.expireSome(count, trustedNow(clock) - this.settings.producerIdExpirationMs, untilArrival)
         left -= count

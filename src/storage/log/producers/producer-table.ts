@@ -327,7 +327,7 @@ export class ProducerTable extends ProducerRows {
 
   /** Puts the rows of a former bucket into their current buckets. */
   #spread(first: number): void {
-    for (let row = first; row !== none; ) {
+    for (let row = first; row !== none;) {
       const next = this.rows.int(row, nextInBucketAt)
       this.#putInBucket(row)
       row = next

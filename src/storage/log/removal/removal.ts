@@ -128,15 +128,7 @@ export type ReplicaRemoval =
   | { readonly cause: 'reset' | 'superseded' }
 
 export type Removal =
-  | PrefixRemoval
-  | LocalRetention
-  | StoreExpiry
-  | Compaction
-  | Divergence
-  | StartOver
-  | Restore
-  | Repair
-  | ReplicaRemoval
+  PrefixRemoval | LocalRetention | StoreExpiry | Compaction | Divergence | StartOver | Restore | Repair | ReplicaRemoval
 
 /** The removals that a higher layer may ask of an open log. */
 export type LogRemoval = PrefixRemoval | Divergence | StartOver

@@ -29,7 +29,7 @@ type ReadEntry = (index: number) => Promise<Buffer>
 /** The last of `count` offset entries that is at or below `relativeOffset`; empty if there is none. */
 async function floorEntry(count: number, read: ReadEntry, relativeOffset: Offset): Promise<Buffer> {
   let found: Buffer = Buffer.alloc(0)
-  for (let low = 0, high = count; low < high; ) {
+  for (let low = 0, high = count; low < high;) {
     const middle = (low + high) >>> 1
     const entry = await read(middle)
     if (entry.readInt32BE(0) > relativeOffset) high = middle

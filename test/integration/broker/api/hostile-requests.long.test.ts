@@ -207,7 +207,7 @@ class Victim {
     const { localAddress, localPort } = socket
     this.name = `${localAddress!.includes(':') ? `[${localAddress}]` : localAddress}:${localPort}`
     socket.on('error', () => undefined)
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#lastMs = performance.now()
       this.#chunks.push(chunk)
     })
@@ -255,7 +255,7 @@ class Victim {
 function checkAnswers(sent: readonly HostileFrame[], received: Buffer, known: Acquaintance): number {
   const unanswered = [...sent]
   let answered = 0
-  for (let at = 0; at + 4 <= received.length; ) {
+  for (let at = 0; at + 4 <= received.length;) {
     const end = at + 4 + received.readInt32BE(at)
     if (end > received.length) break
     const correlationId = received.readInt32BE(at + 4)

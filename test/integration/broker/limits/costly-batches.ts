@@ -64,10 +64,10 @@ const shapes: Readonly<
 function largestBatch(shape: string, codec: Codec): Buffer {
   const [maxBytes, recordsOf] = shapes[shape]!
   const timestamp = Date.now()
-  for (let bytes = codec === 'none' ? maxBatchBytes - 200 : maxBytes; ; ) {
+  for (let bytes = codec === 'none' ? maxBatchBytes - 200 : maxBytes; ;) {
     const growing = new GrowingBatch(Buffer.alloc(1024))
     const recordAt = recordsOf(bytes)
-    for (let index = 0, record = recordAt(0); record && growing.add(record, timestamp, bytes); )
+    for (let index = 0, record = recordAt(0); record && growing.add(record, timestamp, bytes);)
       record = recordAt(++index)
     const batch = growing.seal({ codec })
     if (batch.length <= maxBatchBytes) return batch

@@ -13,7 +13,7 @@ const orders = { group: 'billing', topics: 'orders', from: 'earliest' } as const
 function installTracer() {
   const trace = new AsyncLocalStorage<string | undefined>()
   const sends = tracingChannel('rookery.client.send')
-  const { start } = tracingChannel('rookery.client.handle')
+  const { start } = tracingChannel<object, string | undefined>('rookery.client.handle')
   const counts = { started: 0, ended: 0 }
   const onStart = (message: unknown) => {
     const context = message as { record: NewRecord }

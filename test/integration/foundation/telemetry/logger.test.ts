@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { humanLine } from '../../../../src/foundation/telemetry/human-line.ts'
 import { createLogger, type LogLevel, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
@@ -92,8 +92,8 @@ describe('humanLine', () => {
     expect(line).toBe('00:00:00.000 error offline  error="Write failed"\n  Error: Write failed\n      at here\n')
   })
 
-  test('lets no control character of a field through to the terminal', () => {
-    fc.assert(
+  test('lets no control character of a field through to the terminal', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (value, stack) => {
         const line = humanLine(JSON.stringify({ level: 'info', time: 0, msg: 'm', value, error: { stack } }), false)
         expect(line.replaceAll('\n', '')).not.toMatch(/\p{Cc}/u)

@@ -115,7 +115,7 @@ export class ScheduleWorkload {
   async #readCommitted(subject: TopicPartition): Promise<KafkaRecord[]> {
     const { topic, partition } = subject
     const records: KafkaRecord[] = []
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const topics = [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
       const body = { isolationLevel: 1, maxWaitMs: 0, minBytes: 0, topics, forgottenTopicsData: [], rackId: '' }
       const read = (await this.#admin.request(apis.Fetch, 12, body, subject))?.responses[0]?.partitions[0]

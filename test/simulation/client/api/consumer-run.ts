@@ -86,7 +86,7 @@ export async function runConsumers(seed: number, recordTrace = false, fixed: Par
     })
   const watch = async () => {
     const endMs = simulation.nowMs + plan.maxRunMs
-    for (let stored = 0; stored < inputs.length && (canEnd(plan) || !service.knowsOfBlocking); ) {
+    for (let stored = 0; stored < inputs.length && (canEnd(plan) || !service.knowsOfBlocking);) {
       if (simulation.nowMs > endMs) {
         const text = `${stored} of ${inputs.length} records are finished after ${service.callCount} calls. onError got ${[...service.codes]}`
         throw new PropertyViolation(canEnd(plan) ? 'slow work ends' : 'onError names the cause', text)

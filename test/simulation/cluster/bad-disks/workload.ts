@@ -89,7 +89,7 @@ export class Workload extends ScriptClients {
 
   async #readAll(partition: number): Promise<Map<number, string>> {
     const values = new Map<number, string>()
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const partitions = [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }]
       const request = { replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, topics: [{ topic, partitions }] }
       const response = await this.ask(`${partition}`, this.leaderOf(partition), (client) =>

@@ -193,7 +193,7 @@ export class Consumers extends Load {
   /** Returns the offset after the last whole batch. */
   #take(records: Buffer): number | undefined {
     let nextOffset: number | undefined
-    for (let at = 0; at + 12 <= records.length; ) {
+    for (let at = 0; at + 12 <= records.length;) {
       const sizeBytes = 12 + records.readInt32BE(at + 8)
       if (at + sizeBytes > records.length) break
       nextOffset = Number(records.readBigInt64BE(at)) + records.readInt32BE(at + 23) + 1

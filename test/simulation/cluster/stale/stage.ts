@@ -191,7 +191,7 @@ export class Stage {
   async stored(id: number, topic: string): Promise<string> {
     const log = this.log(id, topic)
     const words: string[] = []
-    for (let fetchOffset = log.logStartOffset; fetchOffset < log.logEndOffset; ) {
+    for (let fetchOffset = log.logStartOffset; fetchOffset < log.logEndOffset;) {
       const read = await log.read({ fetchOffset, endOffset: log.logEndOffset, maxBytes: 1, minOneBatch: true })
       if ('outOfRange' in read) throw new Error(`Offset ${fetchOffset} is out of range`)
       const view = new BatchView(Buffer.concat(read.chunks))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   decodeRecords,
@@ -66,8 +66,8 @@ function faults({ what, before, after }: Happening): string[] {
 }
 
 describe('whatever happens to a cluster', () => {
-  test('partitions stay well-formed, epochs only grow, and a clean election takes from ISR and ELR only', () => {
-    fc.assert(
+  test('partitions stay well-formed, epochs only grow, and a clean election takes from ISR and ELR only', async () => {
+    await fc.assert(
       fc.property(clusters, draws, (options, list) => {
         const cluster = new RandomCluster(options)
         for (const draw of list) {
@@ -78,8 +78,8 @@ describe('whatever happens to a cluster', () => {
     )
   })
 
-  test('who is in ISR or ELR has all that was acknowledged, unless the partition says that it recovers', () => {
-    fc.assert(
+  test('who is in ISR or ELR has all that was acknowledged, unless the partition says that it recovers', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 3 }), draws, (minInSync, list) => {
         const cluster = new RandomCluster({ minInSyncReplicas: minInSync, keepsElr: true })
         const acknowledged = new AcknowledgedRecords()
@@ -105,9 +105,9 @@ describe('whatever happens to a cluster', () => {
     )
   })
 
-  test('no automatic election gives up acknowledged records that a sound, damaged or unreadable log still has', () => {
+  test('no automatic election gives up acknowledged records that a sound, damaged or unreadable log still has', async () => {
     let electionsByLength = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 }), events, (minInSync, list) => {
         const cluster = new ReportingCluster(minInSync)
         for (const event of list) cluster.happen(event)
@@ -119,8 +119,8 @@ describe('whatever happens to a cluster', () => {
     expect(electionsByLength, 'a controller that always waits would lose nothing').toBeGreaterThan(20)
   })
 
-  test('what the controller decides comes to the same when it is decided again after any part of it', () => {
-    fc.assert(
+  test('what the controller decides comes to the same when it is decided again after any part of it', async () => {
+    await fc.assert(
       fc.property(clusters, draws, fc.nat(100), (options, list, cut) => {
         const cluster = new RandomCluster(options)
         for (const draw of list) {
@@ -135,8 +135,8 @@ describe('whatever happens to a cluster', () => {
     )
   })
 
-  test('the image is the one that its snapshot makes', () => {
-    fc.assert(
+  test('the image is the one that its snapshot makes', async () => {
+    await fc.assert(
       fc.property(clusters, draws, (options, list) => {
         const cluster = new RandomCluster(options)
         for (const draw of list) cluster.happen(draw)

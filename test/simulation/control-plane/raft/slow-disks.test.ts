@@ -64,7 +64,7 @@ async function failOver(layout: Layout, seed: number): Promise<number> {
   const startMs = quorum.simulation.nowMs
   quorum.crash(leader.id)
   if (seed % 2 === 0) for (const { node } of quorum.running.values()) node.forgetLeader(leader.id)
-  for (let count = 0; count < 3 && quorum.simulation.nowMs - startMs < 60_000; ) {
+  for (let count = 0; count < 3 && quorum.simulation.nowMs - startMs < 60_000;) {
     const next = [...quorum.running.values()].find(({ node }) => node.state.role === 'leader')
     if (next !== undefined && (await quorum.propose(next, 'entry')).ok) count++
     else await quorum.simulation.runFor(100)

@@ -107,7 +107,7 @@ async function setUp(maxIdleMs = 600_000) {
       for (let i = 0; i < count; i++) {
         time.advance(1000)
         for (const sender of senders) sender.bufferedBytes += sender.bytesPerTick
-        for (let isBusy = true; isBusy; ) isBusy = await turn()
+        for (let isBusy = true; isBusy;) isBusy = await turn()
       }
     },
   }

@@ -63,7 +63,7 @@ export async function readContents(cluster: Cluster): Promise<Contents> {
   const batches: string[][] = []
   for (const topicPartition of topicPartitions) {
     const lines: string[] = []
-    for (let fetchOffset = 0; fetchOffset < ends.get(partitionName(topicPartition))!; ) {
+    for (let fetchOffset = 0; fetchOffset < ends.get(partitionName(topicPartition))!;) {
       const leader = await cluster.leaderOf(topic, topicPartition.partition)
       const fetched = (await fetchRaw(leader, [{ ...topicPartition, fetchOffset }], limits)).get(
         partitionName(topicPartition),

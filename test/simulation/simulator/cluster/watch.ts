@@ -438,7 +438,7 @@ function nameOf(topic: TopicImage, { partition }: PartitionImage): string {
 /** The batches with all records from `start` up to `end`, exclusive. */
 async function contentOf(log: PartitionLog, start: number, end: number): Promise<Buffer> {
   const chunks: Buffer[] = []
-  for (let offset = start; offset < end; ) {
+  for (let offset = start; offset < end;) {
     const read = await log.read({ fetchOffset: offset, endOffset: end, maxBytes: readBytes, minOneBatch: true })
     if (log.localStartOffset > start && 'outOfRange' in read) break
     if ('outOfRange' in read) fail('replicas are equal', `offset ${offset} cannot be read`)

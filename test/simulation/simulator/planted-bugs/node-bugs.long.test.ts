@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, test } from 'vitest'
 import { groupBugs } from '../../broker/coordinators/group/bugs.ts'
 import { actions, runModel } from '../../broker/coordinators/group/model.ts'
@@ -38,7 +38,7 @@ describe('the simulation of Raft cores finds the bug when', { timeout }, () => {
 
 describe('the model of a consumer group finds the bug when', { timeout }, () => {
   test.for(Object.entries(groupBugs))('%s', async ([, bug]) => {
-    const samples = fc.sample(actions, { numRuns: 400, seed: 1 })
+    const samples = await fc.sample(actions, { numRuns: 400, seed: 1 })
     await expectCaught(bug, samples.length, (seed) => runModel(samples[seed - 1]!))
   })
 })

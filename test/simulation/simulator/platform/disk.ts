@@ -453,7 +453,7 @@ function setName(names: Map<string, DiskNode>, name: string, node: DiskNode | un
 
 /** Lowers the prefixes until each rename between two folders is in both or in neither. */
 function cutRenamesTogether(kept: Map<DiskDirectory, number>): void {
-  for (let isStable = false; !isStable; ) {
+  for (let isStable = false; !isStable;) {
     isStable = true
     for (const [directory, count] of kept) {
       const cut = directory.pending

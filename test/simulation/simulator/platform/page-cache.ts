@@ -72,7 +72,7 @@ export class PageCache {
     if (endByte <= position) return nowUs
     const end = Math.ceil(endByte / pageBytes)
     let doneUs = nowUs
-    for (let index = Math.floor(position / pageBytes); index < end; ) {
+    for (let index = Math.floor(position / pageBytes); index < end;) {
       const page = file.pages.get(index)
       if (page === undefined) {
         const first = index

@@ -134,7 +134,7 @@ export class Workload extends ScriptClients {
   ): Promise<ReadBatch[]> {
     const batches: ReadBatch[] = []
     const floorBefore = this.floors[partition]!
-    for (let fetchOffset = startOffset; goesOn() && this.floors[partition] === floorBefore; ) {
+    for (let fetchOffset = startOffset; goesOn() && this.floors[partition] === floorBefore;) {
       const partitionMaxBytes = 1 + this.platform.random.int(20_000)
       const topics = [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes }] }]
       const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 1 << 20, isolationLevel, topics }
@@ -212,7 +212,7 @@ export class Workload extends ScriptClients {
     await this.retry(async () => {
       return await this.ask(`share ${partition}`, this.leaderOf(partition), async (client) => {
         const member = new ShareMember(client, readingGroup, `member${partition}`, topicId, partition)
-        for (let verdicts = all('accept', []); !values.has(endOffset - 1); ) {
+        for (let verdicts = all('accept', []); !values.has(endOffset - 1);) {
           const { error, records } = await member.fetch({ maxWaitMs: 200, maxRecords: 200 }, verdicts)
           this.lastError = `ShareFetch of partition ${partition}: ${error}, with ${values.size} records`
           if (error !== 'NONE') return false

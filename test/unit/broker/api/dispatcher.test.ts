@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { servedApis } from '../../../../src/broker/api/index.ts'
 import { CoordinationError } from '../../../../src/control-plane/coordination/index.ts'
@@ -54,7 +54,7 @@ describe('hostile requests', () => {
 
   test('random bodies are answered or close the connection, and never throw', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...served), fc.uint8Array({ maxLength: 120 }), async ([key, version], body) => {
+      fc.property(fc.constantFrom(...served), fc.uint8Array({ maxLength: 120 }), async ([key, version], body) => {
         const { handle } = harness()
         const answer = await handle(rawRequest(key, version, body))
         expect(answer === 'none' || 'close' in answer || answer.chunks.length > 0).toBe(true)
@@ -65,7 +65,7 @@ describe('hostile requests', () => {
 
   test('random frames are answered or close the connection, and never throw', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 40 }), async (bytes) => {
+      fc.property(fc.uint8Array({ maxLength: 40 }), async (bytes) => {
         const { handle } = harness()
         const answer = await handle(Buffer.from(bytes))
         expect(answer === 'none' || 'close' in answer || answer.chunks.length > 0).toBe(true)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { effectiveMinIsr, highWatermarkAfter } from '../../../../src/broker/replication/partition-state.ts'
 import type { BrokerId } from '../../../../src/foundation/base/index.ts'
@@ -55,8 +55,8 @@ test('highWatermarkAfter() stays while the replicas that make up min.insync.repl
   expect(highWatermarkAfter({ ...input, committedIsrCount: 2 })).toBe(7)
 })
 
-test('highWatermarkAfter() never goes back', () => {
-  fc.assert(
+test('highWatermarkAfter() never goes back', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.nat(), (current, localOffset) => {
       expect(highWatermarkAfter({ ...single, current, localOffset })).toBeGreaterThanOrEqual(current)
     }),

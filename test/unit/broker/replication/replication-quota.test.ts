@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ReplicationQuota } from '../../../../src/broker/replication/index.ts'
 import { Metrics } from '../../../../src/foundation/telemetry/index.ts'
@@ -54,10 +54,10 @@ describe('ReplicationQuota', () => {
     expect(quota.isExceeded).toBe(false)
   })
 
-  test('gives the rate, whatever the pieces: neither more, beside what one window holds, nor less', () => {
+  test('gives the rate, whatever the pieces: neither more, beside what one window holds, nor less', async () => {
     const pieces = fc.array(fc.integer({ min: 1, max: 100_000 }), { minLength: 1, maxLength: 200 })
     const windows = fc.record({ count: fc.integer({ min: 1, max: 20 }), sizeMs: fc.constantFrom(500, 1000, 5000) })
-    fc.assert(
+    await fc.assert(
       fc.property(pieces, fc.integer({ min: 1, max: 50_000 }), windows, (sizes, rate, window) => {
         const { quota, time } = quotaOf(rate, window)
         const startMs = time.monotonic()

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { idOf } from '../../../../src/broker/schedule/id-table.ts'
 import { PendingRecords } from '../../../../src/broker/schedule/pending-records.ts'
 
 const keyOf = (id: number) => Buffer.from(`id ${id}`)
 
-test('pending records come out by due time and offset, after any replacements and removals', () => {
+test('pending records come out by due time and offset, after any replacements and removals', async () => {
   const change = fc.tuple(fc.nat(1500), fc.option(fc.nat(50), { freq: 3, nil: undefined }))
   const property = fc.property(fc.array(change, { minLength: 3000, maxLength: 4000 }), (changes) => {
     const pending = new PendingRecords()
@@ -29,7 +29,7 @@ test('pending records come out by due time and offset, after any replacements an
       taken.push(`${due.id} ${due.offset}`)
     expect(taken).toEqual(expected)
   })
-  fc.assert(property, { numRuns: 5 })
+  await fc.assert(property, { numRuns: 5 })
 })
 
 test('a record that was set aside leaves its set when it is replaced or cancelled', () => {

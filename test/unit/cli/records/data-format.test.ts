@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type dataFormats, formatData, parseData } from '../../../../src/cli/records/data-format.ts'
 
 const parsed = (text: string, format: (typeof dataFormats)[number]) => parseData(Buffer.from(text), format, 'It')
 
-test.each(['hex', 'base64', 'text'] as const)('bytes as %s come back as they were', (format) => {
-  fc.assert(
+test.each(['hex', 'base64', 'text'] as const)('bytes as %s come back as they were', async (format) => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       const buffer = Buffer.from(bytes)
       expect(parseData(formatData(buffer, format), format, 'It').equals(buffer)).toBe(true)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { formatData, parseSeparator } from '../../../../src/cli/records/data-format.ts'
 import {
@@ -76,10 +76,10 @@ describe('a line of JSON', () => {
     expect(() => json(line)).toThrow(message)
   })
 
-  test('that was consumed is produced as the same record, whatever its bytes', () => {
+  test('that was consumed is produced as the same record, whatever its bytes', async () => {
     const bytes = fc.option(fc.uint8Array().map((each) => Buffer.from(each)))
     const headers = fc.array(fc.record({ key: fc.string(), value: bytes }), { maxLength: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, headers, fc.nat(), (key, value, headers, timestamp) => {
         const line = formatJson({ topic: 't', partition: 1, offset: 5, timestamp, key, value, headers })
         expect(line.indexOf('\n')).toBe(line.length - 1)

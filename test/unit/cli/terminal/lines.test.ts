@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LineSplitter, maxLineBytes } from '../../../../src/cli/terminal/lines.ts'
 
-test('the lines are the same however the text is cut', () => {
+test('the lines are the same however the text is cut', async () => {
   const text = fc.stringMatching(/^[ab\r\n]*$/)
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.array(fc.nat({ max: 5 })), (whole, sizes) => {
       const splitter = new LineSplitter()
       const lines: string[] = []

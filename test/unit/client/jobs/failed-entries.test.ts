@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { chainOf, type Entry, FailedEntries, traceLength } from '../../../../src/client/jobs/failed-entries.ts'
 
@@ -15,10 +15,10 @@ function entryOf(serial: number, kind: string): Entry {
   }
 }
 
-test('the entries behave as a map, through growth, removals and the rare kinds', () => {
+test('the entries behave as a map, through growth, removals and the rare kinds', async () => {
   const kinds = fc.constantFrom('usual', 'two letters', 'displaced', 'two jobs', 'deleted')
   const step = fc.tuple(fc.nat(600), fc.integer({ min: 1, max: 300 }), kinds)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), fc.constantFrom(1, 63, 2 ** 33), (steps, stride) => {
       const [entries, model] = [new FailedEntries(), new Map<number, Entry>()]
       let serial = 0

@@ -1,5 +1,5 @@
 /** One partition on three brokers that write records, lose them, are damaged, and report their logs over the wire. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   alterPartition,
   encodeReport,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type AccessControlEntry, AclTable } from '../../../../src/control-plane/metadata/acl-table.ts'
 import type { Uuid } from '../../../../src/foundation/base/index.ts'
@@ -36,7 +36,7 @@ const filters: fc.Arbitrary<AclFilter> = fc.record({
 const idsOf = (found: Iterable<AccessControlEntry>, filter: AclFilter) =>
   [...found].flatMap((acl) => (matchesAclFilter(filter, acl) ? acl.id : [])).sort()
 
-test('the indexes find the same ACLs as a scan, also in an earlier table, and an emptied table has no size', () => {
+test('the indexes find the same ACLs as a scan, also in an earlier table, and an emptied table has no size', async () => {
   const many = <T>(item: fc.Arbitrary<T>, length: number) => fc.array(item, { minLength: length, maxLength: length })
   const property = fc.property(many(acls, 600), many(filters, 30), (added, asked) => {
     const adding = AclTable.empty.edit()
@@ -55,5 +55,5 @@ test('the indexes find the same ACLs as a scan, also in an earlier table, and an
     for (const { id } of all) emptying.remove(id)
     expect(emptying.finish().sizeBytes).toBe(0)
   })
-  fc.assert(property, { numRuns: 10 })
+  await fc.assert(property, { numRuns: 10 })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   decodeRecords,
@@ -28,8 +28,8 @@ import {
 } from './support.ts'
 
 describe('the image', () => {
-  test('is the same after its own snapshot', () => {
-    fc.assert(
+  test('is the same after its own snapshot', async () => {
+    await fc.assert(
       fc.property(draws, (list) => {
         const { images } = replayDraws(list)
         const image = images.at(-1) as MetadataImage
@@ -48,8 +48,8 @@ describe('the image', () => {
     )
   })
 
-  test('is the same whether records come one at a time or in one step, and no step changes an earlier image', () => {
-    fc.assert(
+  test('is the same whether records come one at a time or in one step, and no step changes an earlier image', async () => {
+    await fc.assert(
       fc.property(draws, fc.nat(120), (list, cut) => {
         const { records, images } = replayDraws(list)
         const middle = Math.min(cut, records.length)
@@ -64,8 +64,8 @@ describe('the image', () => {
     )
   })
 
-  test('a delta says what differs between its base and the image, and nothing that does not', () => {
-    fc.assert(
+  test('a delta says what differs between its base and the image, and nothing that does not', async () => {
+    await fc.assert(
       fc.property(draws, fc.nat(120), (list, cut) => {
         const { records, images } = replayDraws(list)
         const middle = Math.min(cut, records.length)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { Requester } from '../../../../src/control-plane/security/acls.ts'
 import { Authorizer, DenialLog } from '../../../../src/control-plane/security/index.ts'
@@ -55,25 +55,28 @@ function walk(
   return !has('deny', ['all', asked]) && has('allow', ['all', asked, ...implying])
 }
 
-test.each([0, 33])('the index decides as a walk through all ACLs does, beside %i more of each principal', (count) => {
-  const more = ['app', '*'].flatMap((user) =>
-    Array.from({ length: count }, (_, i) => `deny ${user} all user ${'a'.repeat(i + 1)}`),
-  )
-  const property = fc.property(fc.array(anyAcl, { maxLength: 30, size: 'max' }), fc.boolean(), (acls, otherwise) => {
-    const permissions = authorizerOf(otherwise).permissionsOf(
-      clientOf('app'),
-      imageWith([...more, ...acls.map((acl) => acl.join(' '))]),
+test.each([0, 33])(
+  'the index decides as a walk through all ACLs does, beside %i more of each principal',
+  async (count) => {
+    const more = ['app', '*'].flatMap((user) =>
+      Array.from({ length: count }, (_, i) => `deny ${user} all user ${'a'.repeat(i + 1)}`),
     )
-    for (const operation of operations) {
-      for (const type of ['topic', 'group'] as const) {
-        const allowed = askedNames.filter((name) => walk(acls, operation, type, name, otherwise))
-        expect(askedNames.filter((name) => permissions.authorize(operation, type, name))).toEqual(allowed)
-        if (type === 'topic') expect(permissions.hasOnAnyTopic(operation)).toBe(allowed.length > 0)
+    const property = fc.property(fc.array(anyAcl, { maxLength: 30, size: 'max' }), fc.boolean(), (acls, otherwise) => {
+      const permissions = authorizerOf(otherwise).permissionsOf(
+        clientOf('app'),
+        imageWith([...more, ...acls.map((acl) => acl.join(' '))]),
+      )
+      for (const operation of operations) {
+        for (const type of ['topic', 'group'] as const) {
+          const allowed = askedNames.filter((name) => walk(acls, operation, type, name, otherwise))
+          expect(askedNames.filter((name) => permissions.authorize(operation, type, name))).toEqual(allowed)
+          if (type === 'topic') expect(permissions.hasOnAnyTopic(operation)).toBe(allowed.length > 0)
+        }
       }
-    }
-  })
-  fc.assert(property, { numRuns: 250 })
-})
+    })
+    await fc.assert(property, { numRuns: 250 })
+  },
+)
 
 test.each([
   ['0:0:0:0:0:0:0:1', '::1', true],

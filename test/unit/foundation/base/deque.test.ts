@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Deque } from '../../../../src/foundation/base/index.ts'
 
-test('Deque gives values back in the order they came, at any length', () => {
-  fc.assert(
+test('Deque gives values back in the order they came, at any length', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.integer(), { nil: undefined }), { maxLength: 200 }), (steps) => {
       const deque = new Deque<number>()
       const model: number[] = []

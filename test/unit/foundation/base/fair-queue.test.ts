@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { FairQueue } from '../../../../src/foundation/base/index.ts'
 
-test('queues that always have a task get equal service, whatever their tasks cost', () => {
-  fc.assert(
+test('queues that always have a task get equal service, whatever their tasks cost', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 2, maxLength: 30 }), (costs) => {
       const root = new FairQueue<number>()
       const queues = costs.map((cost) => new FairQueue(root, cost))
@@ -21,8 +21,8 @@ test('queues that always have a task get equal service, whatever their tasks cos
   )
 })
 
-test('tasks leave by their expected cost, whichever others were deleted', () => {
-  fc.assert(
+test('tasks leave by their expected cost, whichever others were deleted', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 99 }), fc.boolean()), { size: 'medium' }), (tasks) => {
       const root = new FairQueue<number>()
       const queues = tasks.map(([cost]) => new FairQueue(root, cost))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   addressText,
@@ -10,8 +10,8 @@ import {
 } from '../../../../src/foundation/base/index.ts'
 
 describe('ids', () => {
-  test('a UUID goes from bytes to text and back', () => {
-    fc.assert(
+  test('a UUID goes from bytes to text and back', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
         const text = uuidFromBytes(bytes)
         expect(text).toHaveLength(22)
@@ -21,11 +21,11 @@ describe('ids', () => {
     expect(uuidFromBytes(new Uint8Array(16))).toBe(zeroUuid)
   })
 
-  test('only the one text of a UUID is taken for it', () => {
+  test('only the one text of a UUID is taken for it', async () => {
     expect(uuidToBytes('AAAAAAAAAAAAAAAAAAAAAB')).toBeUndefined()
     expect(uuidToBytes('++++++++++++++++++++++')).toBeUndefined()
     expect(uuidToBytes('AAAAAAAAAAAAAAAAAAAAA=')).toBeUndefined()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ maxLength: 30 }), (text) => {
         const bytes = uuidToBytes(text)
         if (bytes !== undefined) expect(uuidFromBytes(bytes)).toBe(text)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MarkedQueue } from '../../../../src/foundation/base/index.ts'
 import { seriesLength } from '../../../support/seeds.ts'
@@ -15,9 +15,9 @@ test('items leave in the order of their first addition, also after most were del
   expect(Array.from({ length: 4 }, () => queue.take()?.id)).toEqual([5, 9, 1, undefined])
 })
 
-test('two queues of the same items have the same members as two sets', () => {
+test('two queues of the same items have the same members as two sets', async () => {
   const step = fc.tuple(fc.constantFrom('add', 'add', 'delete', 'take'), fc.nat(1), fc.nat(5))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 50 }), (steps) => {
       const items = itemsOf(6)
       const pairs = [0, 29].map((bit) => ({ queue: new MarkedQueue<Item>(bit), set: new Set<Item>() }))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { PersistentMap } from '../../../../src/foundation/base/index.ts'
 
@@ -31,8 +31,8 @@ function expectSame(map: PersistentMap<string | number, number>, expected: Map<s
 }
 
 describe('PersistentMap', () => {
-  test('holds what a Map holds after the same changes, and keeps every earlier state', () => {
-    fc.assert(
+  test('holds what a Map holds after the same changes, and keeps every earlier state', async () => {
+    await fc.assert(
       fc.property(changes, (list) => {
         const expected = new Map<string | number, number>()
         const states = [{ map: PersistentMap.empty<string | number, number>(), expected: new Map(expected) }]
@@ -45,8 +45,8 @@ describe('PersistentMap', () => {
     )
   })
 
-  test('an edit holds what a Map holds, and leaves its base and its earlier results as they were', () => {
-    fc.assert(
+  test('an edit holds what a Map holds, and leaves its base and its earlier results as they were', async () => {
+    await fc.assert(
       fc.property(changes, changes, (first, second) => {
         const expected = new Map<string | number, number>()
         const edit = PersistentMap.empty<string | number, number>().edit()

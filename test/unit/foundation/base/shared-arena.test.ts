@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { copyBytes, SharedArena } from '../../../../src/foundation/base/index.ts'
 
 const arenaBytes = 1024 * 1024
 
-test('pieces of an arena never overlap, and merge into one when all are given back', () => {
+test('pieces of an arena never overlap, and merge into one when all are given back', async () => {
   const steps = fc.array(fc.oneof(fc.integer({ min: 1, max: 300_000 }), fc.integer({ min: -20, max: 0 })), {
     size: 'medium',
   })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (sizes) => {
       const arena = new SharedArena(new SharedArrayBuffer(arenaBytes))
       const taken: Buffer[] = []

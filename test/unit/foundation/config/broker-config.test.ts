@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { kafkaBrokerKeys } from '../../../../src/foundation/config/compat/kafka-keys.ts'
 import {
@@ -264,13 +264,13 @@ describe('parseConfig, whatever it is given', () => {
     for (const problem of problemsOf(input)) expect(problem.message).not.toBe('')
   }
 
-  test('throws nothing but a ConfigError for any text of a file', () => {
-    fc.assert(fc.property(fc.string({ unit: 'binary', maxLength: 2000 }), (file) => onlyConfigErrors({ file })))
+  test('throws nothing but a ConfigError for any text of a file', async () => {
+    await fc.assert(fc.property(fc.string({ unit: 'binary', maxLength: 2000 }), (file) => onlyConfigErrors({ file })))
   })
 
-  test('throws nothing but a ConfigError for any keys and values', () => {
+  test('throws nothing but a ConfigError for any keys and values', async () => {
     const entries = fc.dictionary(key, value, { maxKeys: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(entries, entries, fc.array(value), (overrides, env, texts) => {
         onlyConfigErrors({
           overrides,

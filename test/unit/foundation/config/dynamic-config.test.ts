@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   type AnyKey,
@@ -117,12 +117,12 @@ describe('validateDynamicConfig', () => {
     expect(config.warnings).toContain('background.threads is stored, but has no effect in Rookery')
   })
 
-  test('takes every key that is dynamic, and what it takes can be used and described', () => {
+  test('takes every key that is dynamic, and what it takes can be used and described', async () => {
     const dynamic = Object.values<AnyKey>(brokerKeys).filter((key) => key.dynamic)
     expect(dynamic.length).toBeGreaterThan(25)
     const value = fc.oneof(fc.constantFrom('true', 'delete', 'gzip', 'CreateTime', '0.5', ''), fc.integer().map(String))
     const names = fc.constantFrom(...dynamic.map((key) => key.name))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(names, value), fc.dictionary(names, value), (own, all) => {
         if (validateDynamicConfig(texts(own)) !== undefined || validateDynamicConfig(texts(all)) !== undefined) return
         const config = configWith('', own, all)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   configSource,
@@ -48,14 +48,14 @@ describe('validateTopicOverrides', () => {
     ).toContain('at most max.compaction.lag.ms')
   })
 
-  test('answers any text with a fault or with nothing, and what it lets pass can be resolved', () => {
+  test('answers any text with a fault or with nothing, and what it lets pass can be resolved', async () => {
     const name = fc.oneof(fc.constantFrom(...Object.values(topicKeys).map((key) => key.name)), fc.string())
     const text = fc.oneof(
       fc.string({ unit: 'binary' }),
       fc.integer().map(String),
       fc.constantFrom('true', 'delete', ''),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(name, text), (values) => {
         const given = overrides(values)
         const fault = validateTopicOverrides(given)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { FrameError } from '../../../../src/foundation/network/errors.ts'
 import { FrameReader } from '../../../../src/foundation/network/frame-reader.ts'
@@ -10,9 +10,9 @@ function readAll(reader: FrameReader): Buffer[] {
   return frames
 }
 
-test('FrameReader gives the same frames wherever the bytes are cut', () => {
+test('FrameReader gives the same frames wherever the bytes are cut', async () => {
   const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, fc.array(fc.integer({ min: 1, max: 64 }), { minLength: 1 }), (contents, cuts) => {
       const expected = contents.map((content) => Buffer.from(content))
       const bytes = Buffer.concat(expected.map(frameOf))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deferred } from '../../../../src/foundation/base/index.ts'
 import { type Answer, KafkaServer, type ResponseLoan } from '../../../../src/foundation/network/index.ts'
@@ -168,7 +168,7 @@ describe('order', () => {
 
   test('every request gets its answer however the bytes are cut', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.constantFrom(overlappingKey, plainKey), fc.string({ maxLength: 60 })), { maxLength: 300 }),
         fc.integer({ min: 1, max: 200 }),
         async (asked, cut) => {
@@ -534,7 +534,7 @@ describe('what is no Kafka request', () => {
 
   test('random bytes close their connection at most, and leave nothing behind', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 10 }), async (chunks) => {
+      fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 10 }), async (chunks) => {
         const { network, server } = await serve(echo)
         const bystander = network.accept()
         const socket = network.accept()
@@ -914,7 +914,7 @@ describe('any course of events', () => {
 
   test('answers keep their order, every buffer is released once, and no memory stays counted', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
         const waiting: { text: string; resolve: (answer: Answer) => void; reject: (error: Error) => void }[] = []
         const handler: StatelessHandler = {
           handle: (frame) => {

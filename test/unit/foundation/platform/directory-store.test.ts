@@ -24,7 +24,7 @@ test('a listing with a limit reads only the directories and files that it needs'
 test('listings that continue each other give every key once, in order', async () => {
   const { store } = await filledStore()
   const found: string[] = []
-  for (let isComplete = false; !isComplete; ) {
+  for (let isComplete = false; !isComplete;) {
     const page = await store.list('t/', { after: found.at(-1), limit: 2 })
     found.push(...page.map(({ key }) => key))
     isComplete = page.length < 2

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { uuidFromBytes } from '../../../../src/foundation/base/index.ts'
 import { tooHighInt64, tooLowInt64 } from '../../../../src/foundation/protocol/encoding/int64.ts'
 import type { Field, Fields } from '../../../../src/foundation/protocol/encoding/schema.ts'

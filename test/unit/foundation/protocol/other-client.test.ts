@@ -1,5 +1,5 @@
 import * as platformatic from '@platformatic/kafka'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { uuidToBytes } from '../../../../src/foundation/base/index.ts'
 import type { Field, Fields } from '../../../../src/foundation/protocol/encoding/schema.ts'
@@ -29,9 +29,9 @@ const cases = Object.values(apis).flatMap((api) => {
 
 let compared = 0
 
-test.each(cases)('@platformatic/kafka reads $name response, version $version, as we wrote it', (each) => {
+test.each(cases)('@platformatic/kafka reads $name response, version $version, as we wrote it', async (each) => {
   const { response, version, key, parser } = each
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryValue(response.fields, version), (arbitrary) => {
       const value = withoutErrors(arbitrary) as Record<string, unknown>
       const writer = new Writer()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Histogram, Metrics } from '../../../../src/foundation/telemetry/index.ts'
 
@@ -44,9 +44,9 @@ describe('Histogram', () => {
     expect(new Histogram().snapshot()).toEqual({ count: 0, sum: 0, max: 0, p50: 0, p99: 0 })
   })
 
-  test('gives a percentile at or above the exact one, by an eighth at most', () => {
+  test('gives a percentile at or above the exact one, by an eighth at most', async () => {
     const values = fc.array(fc.nat({ max: 2 ** 40 }), { minLength: 1, maxLength: 200 })
-    fc.assert(
+    await fc.assert(
       fc.property(values, fc.double({ min: 0.01, max: 1, noNaN: true }), (recorded, share) => {
         const histogram = new Histogram()
         for (const value of recorded) histogram.record(value)

@@ -43,7 +43,7 @@ const moveOf = (partition: number) => ({ topic: 't', partition, from: [1], to: [
 test('a plan that is too large for the lists moves in throttled parts, and leaves the entries of another plan', async () => {
   const others = Array.from({ length: 3000 }, (_, partition) => `${partition}:9`).join()
   const { cluster, settings } = await setUp({ list: others })
-  for (const moves = Array.from({ length: 6000 }, (_, partition) => moveOf(partition)); moves.length > 0; ) {
+  for (const moves = Array.from({ length: 6000 }, (_, partition) => moveOf(partition)); moves.length > 0;) {
     const throttle = await BatchThrottle.read(cluster)
     const part = moves.splice(0, await throttle.add(moves, 1000)).map(({ partition }) => `${partition}:1`)
     expect(await settings()).toEqual({ list: `${others},${part}`, rate: '1000' })

@@ -14,7 +14,7 @@ export async function readCommitted(
 ): Promise<ReadRecord[]> {
   const records: ReadRecord[] = []
   const endOffset = log.lastStableOffset
-  for (let fetchOffset = from; fetchOffset < endOffset; ) {
+  for (let fetchOffset = from; fetchOffset < endOffset;) {
     const read = await log.read({ fetchOffset, endOffset, maxBytes, minOneBatch: true, withAborted: true })
     assert('chunks' in read, `offset ${fetchOffset} is in range`)
     const bytes = Buffer.concat(read.chunks)

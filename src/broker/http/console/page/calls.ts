@@ -151,7 +151,7 @@ export function usePolled<Name extends Question>(
       // The cheapest answer shows what the call costs. The others include the node's other work.
       let pauseMs = maxPauseMs
       let isRepeat = false
-      for (let answers = 0; !left.signal.aborted; ) {
+      for (let answers = 0; !left.signal.aborted;) {
         try {
           const ask = () => post(name, { ...JSON.parse(inputText), isRepeat }, left.signal)
           const response = await (takesTurns ? inTurn(ask) : ask())

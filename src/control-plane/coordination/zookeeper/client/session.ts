@@ -61,13 +61,7 @@ export interface Stat {
 }
 
 export type ZooKeeperFailure =
-  | 'connection-loss'
-  | 'session-ended'
-  | 'no-node'
-  | 'node-exists'
-  | 'bad-version'
-  | 'not-empty'
-  | 'other'
+  'connection-loss' | 'session-ended' | 'no-node' | 'node-exists' | 'bad-version' | 'not-empty' | 'other'
 
 export class ZooKeeperError extends RookeryError {
   override readonly code = 'ZOOKEEPER'

@@ -340,7 +340,7 @@ class ZooKeeperClient implements ZooKeeperSession {
   }
 
   async #readFrames(connection: ServerConnection): Promise<never> {
-    for (let previousXid = 0; ; ) {
+    for (let previousXid = 0; ;) {
       const body = new JuteReader(await connection.receive())
       const [xid, zxid, code] = [body.int(), body.long(), body.int()]
       // A caller must get the result of its read before the watch of that read fires.

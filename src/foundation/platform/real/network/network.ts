@@ -71,7 +71,7 @@ export class RealNetwork implements Network {
 
 function lookupOf(resolver: Resolver): net.LookupFunction {
   return (host, { all }, done) => {
-    void resolver.resolve(host).then(({ addresses, systemCode: code }) => {
+    void resolver.resolve(host).then(({ addresses, systemCode: code = 'ENOTFOUND' }) => {
       const found = addresses.map((address) => ({ address, family: net.isIP(address) }))
       const [first] = found
       if (first === undefined) done(Object.assign(new Error(`getaddrinfo ${code} ${host}`), { code }), [])

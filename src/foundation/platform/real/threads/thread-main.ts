@@ -21,7 +21,7 @@ else (program as GroupProgram<unknown>).run(await memberOf(port, group), input)
 
 function portOf(own: MessagePort): ThreadPort {
   return {
-    post: (message, moved = []) => own.postMessage(message, moved),
+    post: (message, moved = []) => own.postMessage(message, [...moved]),
     onMessage: (listener) => {
       own.on('message', listener)
     },

@@ -134,7 +134,7 @@ export class SecureSocket implements Socket {
   /** Delivers in the sizes that the handlers ask for. Returns the rest if they pause. */
   #deliver(chunk: Buffer): Buffer | undefined {
     const handlers = this.#handlers
-    for (let position = 0; position < chunk.length && !this.#isEnded; ) {
+    for (let position = 0; position < chunk.length && !this.#isEnded;) {
       if (handlers === undefined || this.#isPaused) return chunk.subarray(position)
       const isWhole = position === 0 && chunk.length <= this.#readBytes
       const part = isWhole ? chunk : chunk.subarray(position, position + this.#readBytes)

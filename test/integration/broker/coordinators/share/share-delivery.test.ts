@@ -185,7 +185,7 @@ describe('a share partition', () => {
     await produce(40)
     const accepted: number[] = []
     let deliveries = 0
-    for (let fetched = await a.fetch(); fetched.records.length > 0; ) {
+    for (let fetched = await a.fetch(); fetched.records.length > 0;) {
       const crashes = offsetsOf(fetched).includes(17)
       if (crashes) deliveries++
       else accepted.push(...offsetsOf(fetched))

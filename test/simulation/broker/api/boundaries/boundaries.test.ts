@@ -189,7 +189,7 @@ async function expectExpired(client: KafkaClient): Promise<void> {
 
 async function readBatches(client: KafkaClient): Promise<BatchView[]> {
   const batches: BatchView[] = []
-  for (let fetchOffset = 0; ; ) {
+  for (let fetchOffset = 0; ;) {
     const topics = [{ topic: sharedTopic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 }] }]
     const { responses } = await client.request(apis.Fetch, 12, { maxWaitMs: 0, minBytes: 0, topics })
     const { records } = responses[0]!.partitions[0]!

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { GroupMachine } from '../../../../../src/broker/coordinators/group/group-machine.ts'
 import type { JoinGroupResponse, SyncGroupResponse } from '../../../../../src/broker/coordinators/group/index.ts'
@@ -276,8 +276,8 @@ class World {
   }
 }
 
-test('A group keeps its promises whatever its members, its log and the time do', () => {
-  fc.assert(
+test('A group keeps its promises whatever its members, its log and the time do', async () => {
+  await fc.assert(
     fc.property(
       fc.array(action, { minLength: 10, maxLength: 150, size: 'max' }),
       fc.constantFrom(0, 3000),

@@ -1,6 +1,6 @@
 /** One group machine and its clients, driven by a list of actions. No promise and no network, so a run takes milliseconds. */
 import { deepStrictEqual } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type {
   ConsumerHeartbeatResult,
   DescribeConsumerGroupResponse,

@@ -89,7 +89,7 @@ export class Queue {
   async produce(): Promise<void> {
     const client = new Client(this.#world, 'producer')
     const { random, clock } = client.platform
-    for (let number = 0; !this.#world.isDraining || number < 20; ) {
+    for (let number = 0; !this.#world.isDraining || number < 20;) {
       await client.think(60)
       const values = Array.from({ length: 1 + random.int(6) }, () => `${kinds[random.int(kinds.length)]} ${number++}`)
       const records = values.map((value) => ({
@@ -171,7 +171,7 @@ export class Queue {
   async verify(): Promise<number> {
     const ledger = this.#ledger
     const lettered = new Set<string>()
-    for (let offset = 0, endOffset = 1; offset < endOffset; ) {
+    for (let offset = 0, endOffset = 1; offset < endOffset;) {
       const { records, highWatermark } = await this.#fetch(deadLetters, 0, offset)
       endOffset = highWatermark
       for (const batch of batchesOf(records?.length ? [records] : [])) {

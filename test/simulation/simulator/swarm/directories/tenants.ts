@@ -128,7 +128,7 @@ class Tenant {
   /** The leader's log, from its start. */
   async readAll(): Promise<void> {
     const life = this.#life
-    for (let offset = life.askedOffset; offset < life.endOffset; ) {
+    for (let offset = life.askedOffset; offset < life.endOffset;) {
       const next = await this.#read(offset)
       if (next > offset) offset = next
       else await this.client.sleep(100)

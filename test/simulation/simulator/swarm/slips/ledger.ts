@@ -85,7 +85,7 @@ export class Ledger {
     const client = this.#client
     const subject = { topic: this.topic, partition: this.#partition }
     const values = new Map<number, string>()
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const partitions = [{ partition: this.#partition, fetchOffset, partitionMaxBytes: 200_000 }]
       const request = { maxWaitMs: 0, minBytes: 1, topics: [{ topic: this.topic, partitions }] }
       const part = (await client.request(apis.Fetch, 12, request, subject))?.responses[0]?.partitions[0]

@@ -104,7 +104,7 @@ class Rescuer {
     while (this.stock.size === 0) await this.write()
     if (nemesis.chance(0.2)) return
     await bringDown(nemesis, [nemesis.pick(this.#servers.filter(({ host }) => nodeNames.includes(host.name)))])
-    for (const { size } = this.stock; this.stock.size === size; ) await this.write()
+    for (const { size } = this.stock; this.stock.size === size;) await this.write()
   }
 
   async start(server: Server): Promise<void> {

@@ -52,7 +52,7 @@ export class Stock {
       const topicPartition = { topic: name, partition: 0 }
       const [position] = (await new TargetLog(target, () => undefined).locate([topicPartition])).values()
       if (position instanceof Error) throw position
-      for (let fetchOffset = position!.startOffset; fetchOffset < position!.endOffset; ) {
+      for (let fetchOffset = position!.startOffset; fetchOffset < position!.endOffset;) {
         const { bytes, endOffset } = wholeBatchesOf(
           await recordsAt(target, { ...topicPartition, fetchOffset }, 100_000),
           fetchOffset,

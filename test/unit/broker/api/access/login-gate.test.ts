@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Dispatcher, type Interceptor, servedApis } from '../../../../../src/broker/api/index.ts'
 import { openAuthenticators } from '../../../../../src/control-plane/security/index.ts'
@@ -143,7 +143,7 @@ describe('before the login', () => {
     const text = fc.array(piece).map((pieces) => Buffer.from(pieces.join('')))
     const message = fc.oneof(fc.uint8Array(), text, fc.constant(Buffer.from('n,,n=app,r=x')))
     const parts = [fc.constantFrom(...allMechanisms), fc.nat(1), fc.array(message, { maxLength: 3 })] as const
-    const property = fc.asyncProperty(...parts, async (mechanism, version, messages) => {
+    const property = fc.property(...parts, async (mechanism, version, messages) => {
       using wire = new LoginWire(broker.port)
       await wire.handshake(mechanism, version)
       for (const each of messages)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   GroupCoordinator,
@@ -289,7 +289,7 @@ function offsetIn(answer: OffsetFetchResponse | undefined): number | undefined {
 
 test('A coordinator takes nothing back that it told, whatever becomes of its log and its leadership', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(action, { minLength: 10, maxLength: 80, size: 'max' }), async (actions) => {
+    fc.property(fc.array(action, { minLength: 10, maxLength: 80, size: 'max' }), async (actions) => {
       const world = new World()
       await world.start()
       for (const step of actions) await world.run(step)

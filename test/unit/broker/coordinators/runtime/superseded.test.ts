@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { findSuperseded } from '../../../../../src/broker/coordinators/runtime/superseded.ts'
 import { buildBatch } from '../../../../../src/foundation/protocol/index.ts'
@@ -13,7 +13,7 @@ const batch = fc.record({
   records: fc.array(record, { minLength: 1 }),
 })
 
-test('a record is superseded exactly if it and a later one have the same replaceable key, a value and no transaction', () => {
+test('a record is superseded exactly if it and a later one have the same replaceable key, a value and no transaction', async () => {
   const property = fc.property(fc.array(batch, { minLength: 1 }), (batches) => {
     const bytes = batches.map(({ isTransactional, records }) =>
       buildBatch({
@@ -30,5 +30,5 @@ test('a record is superseded exactly if it and a later one have the same replace
     const expected = names.map((name, i) => Number(name !== undefined && names.includes(name, i + 1)))
     expect([...findSuperseded(Buffer.concat(bytes), { isReplacedByKey: (type) => type === 1 })]).toEqual(expected)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

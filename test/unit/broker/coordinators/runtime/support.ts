@@ -41,7 +41,7 @@ export class ManualTime implements Clock, Timers {
 
   /** Runs promises and deferred work until nothing is left; timers stay. */
   async settle(): Promise<void> {
-    for (let quiet = 0; quiet < 5; ) {
+    for (let quiet = 0; quiet < 5;) {
       for (let i = 0; i < 10; i++) await Promise.resolve()
       const next = this.#deferred.shift()
       quiet = next === undefined ? quiet + 1 : 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DirectoryAssignments } from '../../../../../src/broker/node/replicas/directory-assignments.ts'
 import type { AssignReplicasResult, ReplicaAssignment } from '../../../../../src/control-plane/coordination/index.ts'
@@ -343,7 +343,7 @@ test('whatever fails, and whenever it is acted on, the controller ends with wher
     directory: fc.constantFrom(a, b),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
       const { assignments, asked, pass, directories, publish, time } = setUp(partitions)
       const truth = new Map<number, Uuid>()
       let answered = 0

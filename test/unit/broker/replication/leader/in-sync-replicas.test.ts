@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { InSyncReplicas } from '../../../../../src/broker/replication/leader/in-sync-replicas.ts'
 import type { PartitionImage } from '../../../../../src/control-plane/metadata/index.ts'
@@ -155,7 +155,7 @@ describe('InSyncReplicas', () => {
     expect(led().recover()).toBe(false)
   })
 
-  test('whatever happens, the leader is in the ISR, and the maximal one holds both that may be', () => {
+  test('whatever happens, the leader is in the ISR, and the maximal one holds both that may be', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('fetch'), who: fc.constantFrom(b, c), offset: fc.integer({ min: 90, max: 140 }) }),
       fc.record({ kind: fc.constant('expand'), who: fc.constantFrom(b, c), offset: fc.integer({ min: 90, max: 140 }) }),
@@ -165,7 +165,7 @@ describe('InSyncReplicas', () => {
         offset: fc.constant(0),
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const replicas = led()
         let epoch = 7

@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { OffsetWaiters } from '../../../../../src/broker/replication/leader/offset-waiters.ts'
 
-test('OffsetWaiters answers each wait that was not removed once its offset is reached, in order', () => {
+test('OffsetWaiters answers each wait that was not removed once its offset is reached, in order', async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom('add', 'add', 'add', 'remove', 'reach'), fc.nat(6)), {
     minLength: 15,
   })
@@ -26,5 +26,5 @@ test('OffsetWaiters answers each wait that was not removed once its offset is re
     }
     expect(answered).toEqual(expected)
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { SilenceLimit } from '../../../../../src/broker/replication/follower/silence-limit.ts'
 import { InSyncReplicas } from '../../../../../src/broker/replication/leader/in-sync-replicas.ts'
@@ -102,9 +102,9 @@ test('a leader whose own sync is slow removes nobody', () => {
   expect([leader.inSync.committed, time.pendingCount]).toEqual([[1, 2, 3], 0])
 })
 
-test('an early shrink leaves a majority and min.insync.replicas', () => {
+test('an early shrink leaves a majority and min.insync.replicas', async () => {
   const counts = fc.integer({ min: 1, max: 7 })
-  fc.assert(
+  await fc.assert(
     fc.property(counts, counts, counts, (replicaCount, minIsr, wellCount) => {
       const well = Array.from({ length: Math.min(wellCount, replicaCount) - 1 }, (_, i) => (i + 2) as BrokerId)
       const isEnough = well.length + 1 >= minIsr && 2 * (well.length + 1) > replicaCount

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   type AskedPartition,
@@ -181,8 +181,8 @@ describe('FetchSession.tell()', () => {
     expect(namesOf(session)).toEqual(['orders-1', 'orders-2', 'orders-0'])
   })
 
-  test('with room for one partition in each answer, busy partitions take turns', () => {
-    fc.assert(
+  test('with room for one partition in each answer, busy partitions take turns', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 60 }), (count, rounds) => {
         const { create, resumed } = makeSessions()
         const session = resumed(create(partitions(count)), 1)
@@ -263,13 +263,13 @@ describe('FetchSessions make place', () => {
     expect(create(partitions(2))).not.toBe(0)
   })
 
-  test('the count of bytes and partitions follows every change', () => {
+  test('the count of bytes and partitions follows every change', async () => {
     const step = fc.record({
       session: fc.nat({ max: 3 }),
       changed: fc.array(fc.nat({ max: 5 })),
       forgotten: fc.array(fc.nat({ max: 5 })),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const { create, resume, metrics, sessions } = makeSessions()
         const live = new Map<number, { epoch: number; partitions: Set<number> }>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Entry, Window, type WindowOptions } from '../../../../../src/client/engine/consumer/window.ts'
 import { seriesLength } from '../../../../support/seeds.ts'
@@ -81,11 +81,11 @@ test('nothing starts behind an abandoned entry', () => {
   expect(startAll()).toEqual([])
 })
 
-test('the invariants hold in any order of admissions, retries and ends', () => {
+test('the invariants hold in any order of admissions, retries and ends', async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom('add', 'add', 'take', 'retry', 'finish'), fc.nat(3)), {
     size: 'large',
   })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.boolean(), (all, overtakes) => {
       const { window, passed } = windowOf('', { maxEntries: 8, overtakes })
       const keys: (string | undefined)[] = []

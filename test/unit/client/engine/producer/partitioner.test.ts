@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { murmur2, partitionOfKey } from '../../../../../src/client/engine/producer/partitioner.ts'
 
@@ -16,8 +16,8 @@ test.each(Object.entries(golden))('murmur2 of %s is what Kafka computes', (text,
   expect(murmur2(Buffer.from(text))).toBe(hash)
 })
 
-test('a key has a partition that is there, whatever its hash', () => {
-  fc.assert(
+test('a key has a partition that is there, whatever its hash', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.integer({ min: 1, max: 1000 }), (key, count) => {
       const partition = partitionOfKey(key, count)
       expect(partition).toBeGreaterThanOrEqual(0)

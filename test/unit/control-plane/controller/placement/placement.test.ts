@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type Placement, placePartitions } from '../../../../../src/control-plane/controller/index.ts'
 import { imageOf, registration } from '../../metadata/support.ts'
@@ -22,8 +22,8 @@ const clusters = fc
   .filter((brokers) => brokers.some(({ fenced }) => !fenced))
 
 describe('placePartitions()', () => {
-  test('gives every partition different registered brokers, an active leader, and fenced ones only for want of others', () => {
-    fc.assert(
+  test('gives every partition different registered brokers, an active leader, and fenced ones only for want of others', async () => {
+    await fc.assert(
       fc.property(clusters, fc.integer({ min: 1, max: 30 }), fc.nat(2 ** 31), fc.nat(8), (brokers, count, start, r) => {
         const factor = 1 + (r % brokers.length)
         const image = imageOf(
@@ -43,8 +43,8 @@ describe('placePartitions()', () => {
     )
   })
 
-  test('replicas are in as many racks as there are', () => {
-    fc.assert(
+  test('replicas are in as many racks as there are', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: 3 }), fc.nat(99), (racks, size, start) => {
         const brokers = racks * size
         const ids = [...Array(brokers).keys()]

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { fromWire, toWire } from '../../../../../src/control-plane/coordination/peers/raft-codec.ts'
 import type { Entry, Message, Voter } from '../../../../../src/control-plane/raft/index.ts'
@@ -68,9 +68,9 @@ function overTheWire(each: Message): Message {
 }
 
 describe("Raft's messages", () => {
-  test('are the same at the other end, of every kind', () => {
+  test('are the same at the other end, of every kind', async () => {
     const seen = new Set<string>()
-    fc.assert(
+    await fc.assert(
       fc.property(message, (each) => {
         seen.add(each.type)
         expect(overTheWire(each)).toEqual(each)
@@ -155,8 +155,8 @@ describe("Raft's messages", () => {
     expect(() => fromWire(wire)).toThrow(RpcError)
   })
 
-  test('whatever bytes a peer sends, they are a message or a refusal', () => {
-    fc.assert(
+  test('whatever bytes a peer sends, they are a message or a refusal', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (random) => {
         try {
           const { raft } = peerMessage.decode(Buffer.from(random))
@@ -169,8 +169,8 @@ describe("Raft's messages", () => {
     )
   })
 
-  test('with any byte changed are a message or a refusal', () => {
-    fc.assert(
+  test('with any byte changed are a message or a refusal', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (each, at, value) => {
         const encoded = peerMessage.encode({ raft: toWire(each) })
         encoded[at % encoded.length] = value

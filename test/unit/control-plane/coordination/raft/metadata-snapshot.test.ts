@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { decodeSnapshot, encodeSnapshot } from '../../../../../src/control-plane/coordination/raft/metadata-snapshot.ts'
 import { emptyImage, imageOfSnapshot, MetadataFormatError } from '../../../../../src/control-plane/metadata/index.ts'
@@ -9,7 +9,7 @@ const noTurn = async () => {}
 describe('the data of a snapshot', () => {
   test('makes the image again', async () => {
     await fc.assert(
-      fc.asyncProperty(draws, async (list) => {
+      fc.property(draws, async (list) => {
         const image = replayDraws(list).images.at(-1) ?? emptyImage
         const data = await encodeSnapshot(image, noTurn)
         const again = imageOfSnapshot(decodeSnapshot(data), image.index, image.term)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   memoryOf,
@@ -23,8 +23,8 @@ const anyEntries = fc
     entries.map((entry, i) => ({ ...entry, index: (firstIndex + i) as LogIndex, term: entry.term as Term }) as Entry),
   )
 
-test('entries come as they were sent, but for what is in those that are not data', () => {
-  fc.assert(
+test('entries come as they were sent, but for what is in those that are not data', async () => {
+  await fc.assert(
     fc.property(anyEntries, (entries) => {
       const sent = packEntries(entries)
       const received = unpackEntries(structuredClone(sent, { transfer: memoryOf(sent) }))

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { majority, reachedByMajority, tally } from '../../../../../src/control-plane/raft/core/quorum.ts'
 import type { LogIndex } from '../../../../../src/control-plane/raft/index.ts'
 
-test('reachedByMajority() is the highest index that more than half of the voters have', () => {
-  fc.assert(
+test('reachedByMajority() is the highest index that more than half of the voters have', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(8), { minLength: 1, maxLength: 9 }), (matchIndexes) => {
       const has = (index: number) => matchIndexes.filter((match) => match >= index).length
       const byCounting = Math.max(...[0, ...matchIndexes].filter((index) => has(index) * 2 > matchIndexes.length))
@@ -20,8 +20,8 @@ test('two majorities share a voter', () => {
   }
 })
 
-test('tally() is decided as soon as no open vote can change it', () => {
-  fc.assert(
+test('tally() is decided as soon as no open vote can change it', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.boolean(), { maxLength: 7 }), fc.nat(4), (votes, open) => {
       const voters = votes.length + open
       fc.pre(voters > 0)

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   type BatchOptions,
@@ -95,8 +95,8 @@ describe('a batch', () => {
     )
   })
 
-  test('gives back what it was built from, with every codec', () => {
-    fc.assert(
+  test('gives back what it was built from, with every codec', async () => {
+    await fc.assert(
       fc.property(arbitraryBatch, (options) => {
         const batch = buildBatch(options)
         const view = new BatchView(batch)
@@ -251,10 +251,10 @@ describe('walkRecords', () => {
     expect(walk(batch)).toEqual({ ok: false, reason: 'Batch of 2 records has last offset delta 2' })
   })
 
-  test('never throws, and passes just what readRecords reads in whole', () => {
+  test('never throws, and passes just what readRecords reads in whole', async () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 })
     const random = fc.tuple(fc.integer({ min: 0, max: 4 }), fc.uint8Array({ maxLength: 40 }))
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryBatch, changes, random, (options, changed, [count, bytes]) => {
         const batch = buildBatch({ ...options, codec: 'none' })
         for (const [at, byte] of changed) batch[61 + (at % (batch.length - 61))] = byte

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   BatchView,
@@ -51,7 +51,7 @@ test('many headers stay in their bytes, and are written again unchanged', () => 
   expect(growing.seal({}).equals(batch)).toBe(true)
 })
 
-test('each function gives the result that it would give for a list', () => {
+test('each function gives the result that it would give for a list', async () => {
   const property = fc.property(lists, fc.constantFrom(...names, 'absent'), (generated, name) => {
     const list = generated.map((header) => ({ ...header }))
     const headers = decoded(batchOf(list))
@@ -66,7 +66,7 @@ test('each function gives the result that it would give for a list', () => {
     expect(batchOf(filterHeaders(headers, (key) => key !== name))).toEqual(batchOf(others))
     expect(batchOf(withHeaders(headers, named))).toEqual(batchOf([...list, ...named]))
   })
-  fc.assert(property, { numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32c } from '../../../../../src/foundation/protocol/index.ts'
 import { withoutKernels } from '../../../../../src/foundation/protocol/kernels/kernels.ts'
@@ -19,8 +19,8 @@ test.each(known)('the CRC of %s is the published one', (_, bytes, crc) => {
   expect(tableCrc32c(bytes)).toBe(crc)
 })
 
-test('the CRC of chunks is that of the whole, in the kernel and in its reference', () => {
-  fc.assert(
+test('the CRC of chunks is that of the whole, in the kernel and in its reference', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(), (bytes, cut) => {
       const at = bytes.length === 0 ? 0 : cut % bytes.length
       const whole = crc32c(bytes)

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Offload } from '../../../../../src/foundation/platform/index.ts'
 import {
@@ -54,11 +54,11 @@ describe.each(codecs)('%s', (codec) => {
     expect(process.memoryUsage.rss() - before).toBeLessThan(32 << 20)
   })
 
-  test('calls cut and changed bytes corrupt, and throws nothing else', () => {
+  test('calls cut and changed bytes corrupt, and throws nothing else', async () => {
     const packed = compress(codec, samples[2]!.subarray(0, 3000))
     for (let length = 0; length < packed.length; length++) tryDecompress(codec, packed.subarray(0, length))
     const change = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(change, fc.uint8Array({ maxLength: 40 }), (changes, random) => {
         const bytes = Buffer.from(packed)
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import lz4 from 'lz4-napi'
 import { expect, test } from 'vitest'
 import { Lz4BlockDecoder } from '../../../../../src/foundation/protocol/compression/lz4-block.ts'
@@ -18,8 +18,8 @@ function unlessRefused(decode: () => Buffer | undefined): Buffer | undefined {
   }
 }
 
-test('Lz4BlockDecoder decodes the blocks of the library, also one that refers to the block before', () => {
-  fc.assert(
+test('Lz4BlockDecoder decodes the blocks of the library, also one that refers to the block before', async () => {
+  await fc.assert(
     fc.property(content, content, (earlier, fresh) => {
       const bytes = Buffer.concat([fresh, earlier])
       decoder.link(decoder.decode(lz4.compressSync(earlier).subarray(4), 0, maxBytes)!)
@@ -30,8 +30,8 @@ test('Lz4BlockDecoder decodes the blocks of the library, also one that refers to
   )
 })
 
-test('Lz4BlockDecoder refuses a damaged block, or makes the same bytes of it as the library', () => {
-  fc.assert(
+test('Lz4BlockDecoder refuses a damaged block, or makes the same bytes of it as the library', async () => {
+  await fc.assert(
     fc.property(content, fc.nat(), fc.nat(255), (bytes, position, byte) => {
       const sized = lz4.compressSync(bytes)
       sized.writeUInt32LE(maxBytes)

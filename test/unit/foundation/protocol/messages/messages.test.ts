@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   apis,
@@ -64,8 +64,8 @@ function tryDecode(message: Message, version: number, bytes: Buffer): unknown {
 describe.each(messages)('$name', (message) => {
   const versions = cases.filter((each) => each.message === message)
 
-  test.each(versions)('version $version reads what it writes', ({ version }) => {
-    fc.assert(
+  test.each(versions)('version $version reads what it writes', async ({ version }) => {
+    await fc.assert(
       fc.property(arbitraryValue(message.fields, version), (value) => {
         const reader = new Reader(encode(message, version, value))
         deepStrictEqual(decodeMessage(message, version, reader), value)
@@ -75,8 +75,8 @@ describe.each(messages)('$name', (message) => {
     )
   })
 
-  test.each(versions)('version $version, cut off anywhere, is malformed', ({ version }) => {
-    fc.assert(
+  test.each(versions)('version $version, cut off anywhere, is malformed', async ({ version }) => {
+    await fc.assert(
       fc.property(arbitraryValue(message.fields, version), (value) => {
         const bytes = encode(message, version, value)
         const decodes = (length: number) => tryDecode(message, version, bytes.subarray(0, length)) !== undefined
@@ -86,9 +86,9 @@ describe.each(messages)('$name', (message) => {
     )
   })
 
-  test.each(versions)('version $version survives changed and random bytes', ({ version }) => {
+  test.each(versions)('version $version survives changed and random bytes', async ({ version }) => {
     const change = fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 1, 0x7f, 0x80, 0xff)), { maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryValue(message.fields, version), change, fc.uint8Array(), (value, changes, random) => {
         const bytes = encode(message, version, value)
         for (const [at, byte] of changes) if (bytes.length > 0) bytes[at % bytes.length] = byte

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   guidOf,
@@ -91,14 +91,14 @@ describe('the state of _schemas', () => {
     expect([1, 2, 3].map((id) => state.versionsOfId(id).length)).toEqual([0, 1, 1])
   })
 
-  test('is the same after compaction, whatever was changed and however keys were spelled', () => {
+  test('is the same after compaction, whatever was changed and however keys were spelled', async () => {
     const action = fc.constantFrom('add', 'add with old key', 'hide', 'hide subject', 'remove', 'set', 'clear')
     const steps = fc.array(fc.tuple(action, fc.constantFrom('a', 'b'), fc.nat()), { maxLength: 30, size: 'max' })
     const contents = (state: SchemaState) => ({
       lastId: state.lastId,
       subjects: ['a', 'b'].map((subject) => [state.versions(subject), state.setting('CONFIG', subject)]),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         const state = new SchemaState()
         const log: SchemasRecord[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Placement } from '../../../../../src/client/engine/admin/reassignments.ts'
 import {
@@ -90,8 +90,8 @@ function bestScore<T>(choices: readonly (readonly T[])[], score: (taken: T[]) =>
     : Math.min(...next.map((each) => bestScore(choices, score, [...taken, each])))
 }
 
-test('no assignment beats the reassignment plan in rack spread, broker balance or number of moves', () => {
-  fc.assert(
+test('no assignment beats the reassignment plan in rack spread, broker balance or number of moves', async () => {
+  await fc.assert(
     fc.property(clusters(5, 4), ({ lists, racks, factor }) => {
       const brokers = inRacks(racks)
       const ids = brokers.map(({ id }) => id)
@@ -129,8 +129,8 @@ test('no assignment beats the reassignment plan in rack spread, broker balance o
   )
 })
 
-test('planning again after a reassignment plan was applied moves nothing', () => {
-  fc.assert(
+test('planning again after a reassignment plan was applied moves nothing', async () => {
+  await fc.assert(
     fc.property(clusters(9, 60), fc.nat(9), ({ lists, racks, factor }, downId) => {
       const brokers = [...inRacks(racks), { id: 10, rack: 'a' }].map((each) => ({
         ...each,
@@ -188,7 +188,7 @@ test('with keepsReplicas, a higher replication factor only adds replicas', () =>
   expect([1, 2, 3].map((id) => on(plan, id).length)).toEqual([4, 2, 2])
 })
 
-test('a plan holds its rules for random racks, sizes, dead brokers and brokers that leave', () => {
+test('a plan holds its rules for random racks, sizes, dead brokers and brokers that leave', async () => {
   const ids = [1, 2, 3, 4, 5, 6, 7, 8]
   const broker = fc.record({
     rack: fc.constantFrom('a', 'b', 'c'),
@@ -207,7 +207,7 @@ test('a plan holds its rules for random racks, sizes, dead brokers and brokers t
     hasRacks: fc.boolean(),
     partitions: fc.array(partition, { minLength: 1, maxLength: 60, size: 'max' }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(inputs, ({ states, hasRacks, partitions }) => {
       const brokers = states
         .map(({ rack, state }, i) => ({ id: i + 1, rack: hasRacks ? rack : null, state, isDown: state === 'down' }))

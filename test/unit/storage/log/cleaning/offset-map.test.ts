@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { KeyHash } from '../../../../../src/storage/log/cleaning/key-hash.ts'
 import { OffsetMap, slotBytes } from '../../../../../src/storage/log/cleaning/offset-map.ts'
@@ -50,8 +50,8 @@ describe('KeyHash', () => {
 })
 
 describe('OffsetMap', () => {
-  test('holds the last offset of each key, as a map does', () => {
-    fc.assert(
+  test('holds the last offset of each key, as a map does', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.uint8Array({ maxLength: 6 }), fc.nat(2 ** 31)), { maxLength: 400 }),
         (entries) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { BatchView, buildBatch } from '../../../../../src/foundation/protocol/index.ts'
 import { TailCache, type TailSlices } from '../../../../../src/storage/log/reads/tail-cache.ts'
@@ -97,7 +97,7 @@ describe('the cache of recently appended batches', () => {
     expect([cache.allocatedBytes, tail.firstOffset]).toEqual([0, undefined])
   })
 
-  test('whatever logs append and read, they get their own bytes', () => {
+  test('whatever logs append and read, they get their own bytes', async () => {
     const step = fc.record({
       log: fc.nat(2),
       records: fc.integer({ min: 1, max: 5 }),
@@ -107,7 +107,7 @@ describe('the cache of recently appended batches', () => {
       maxBytes: fc.integer({ min: 0, max: 4000 }),
       keep: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 150 }), (steps) => {
         const cache = new TailCache({ budgetBytes: 16_000, arenaBytes: 4000 })
         const logs = [0, 1, 2].map(() => ({ tail: cache.openTail(), batches: [] as Buffer[], end: 0 }))

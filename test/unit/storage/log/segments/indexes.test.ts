@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
 import { EpochCache } from '../../../../../src/storage/log/epoch-cache.ts'
@@ -17,8 +17,8 @@ const ascending = fc
   })
 
 describe('OffsetIndex', () => {
-  test('finds the last entry at or below an offset, before and after it was stored', () => {
-    fc.assert(
+  test('finds the last entry at or below an offset, before and after it was stored', async () => {
+    await fc.assert(
       fc.property(ascending, fc.integer({ min: 1000, max: 12_000 }), (entries, offset) => {
         const index = new OffsetIndex(1000)
         for (const entry of entries) index.append(entry.offset, entry.position)
@@ -54,8 +54,8 @@ describe('OffsetIndex', () => {
 })
 
 describe('TimeIndex', () => {
-  test('keeps only timestamps that grow, and finds the last smaller one', () => {
-    fc.assert(
+  test('keeps only timestamps that grow, and finds the last smaller one', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: -1, max: 2 ** 45 }), { maxLength: 100 }),
         fc.nat(2 ** 45),
@@ -92,8 +92,8 @@ describe('EpochCache', () => {
       return before === undefined || (before.epoch < entry.epoch && before.startOffset < entry.startOffset)
     })
 
-  test('grows in both columns, whatever is assigned, truncated and loaded', () => {
-    fc.assert(
+  test('grows in both columns, whatever is assigned, truncated and loaded', async () => {
+    await fc.assert(
       fc.property(epochs, fc.nat(100), fc.nat(100), (assigned, end, start) => {
         const cache = new EpochCache()
         for (const [epoch, offset] of assigned) {

@@ -28,7 +28,7 @@ test.each([
     for (let i = 0; i < 12; i++) appended(log, Buffer.from(batch))
     await simulation.run(log.flush())
     readBytes = 0
-    for (let offset = 0; offset < log.logEndOffset; ) {
+    for (let offset = 0; offset < log.logEndOffset;) {
       const served = await simulation.run(read(log, offset))
       expect(served.length).toBe(perFetch * batch.length)
       offset = endOffsetOf(served)

@@ -76,7 +76,7 @@ function keepPrevious(
 
 function placeOf(member: number, subscribers: Int32Array): number {
   let low = 0
-  for (let high = subscribers.length; low < high; ) {
+  for (let high = subscribers.length; low < high;) {
     const middle = (low + high) >>> 1
     if (subscribers[middle]! < member) low = middle + 1
     else high = middle

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { AssignableMember } from '../../../../../../src/broker/coordinators/group/consumer/assignors/pools.ts'
 import { assignRanges } from '../../../../../../src/broker/coordinators/group/consumer/assignors/range.ts'
@@ -23,8 +23,8 @@ const fresh = (count: number, topics: readonly string[]): AssignableMember[] =>
 test.each([
   ['uniform', assignUniformly],
   ['range', assignRanges],
-])('the %s assignor gives each subscribed partition to one of its subscribers', (_name, assign) => {
-  fc.assert(
+])('the %s assignor gives each subscribed partition to one of its subscribers', async (_name, assign) => {
+  await fc.assert(
     fc.property(counts, anyMembers, (partitionCounts, members) => {
       const targets = assign(members, topicsOf(partitionCounts))
       const wanted = names
@@ -39,8 +39,8 @@ test.each([
   )
 })
 
-test('the uniform assignor leaves no partition that a less loaded subscriber should have, and then moves nothing', () => {
-  fc.assert(
+test('the uniform assignor leaves no partition that a less loaded subscriber should have, and then moves nothing', async () => {
+  await fc.assert(
     fc.property(counts, anyMembers, (partitionCounts, members) => {
       const topics = topicsOf(partitionCounts)
       const targets = assignUniformly(members, topics)
@@ -61,9 +61,9 @@ test('the uniform assignor leaves no partition that a less loaded subscriber sho
   )
 })
 
-test('with equal subscriptions the uniform assignor moves the fewest partitions that balance needs', () => {
+test('with equal subscriptions the uniform assignor moves the fewest partitions that balance needs', async () => {
   const size = fc.integer({ min: 1, max: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(counts, size, fc.nat(4), fc.nat(4), (partitionCounts, before, leaving, joining) => {
       const topics = topicsOf(partitionCounts)
       const staying = assignUniformly(fresh(before, names), topics).slice(Math.min(leaving, before - 1))

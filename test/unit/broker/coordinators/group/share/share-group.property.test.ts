@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { assignSimple } from '../../../../../../src/broker/coordinators/group/share/simple-assignor.ts'
 import type { ShareAssignment } from '../../../../../../src/broker/coordinators/group/share/types.ts'
@@ -19,7 +19,7 @@ const step = fc.oneof(
 )
 
 test('share groups assign every partition, only with state, and replay the same after any compaction', async () => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
     const world = await World.start({ jobs: 2, mail: 1 })
     const members = new Map<string, Member>()
     const memberOf = (id: string) => members.get(id) ?? members.set(id, world.member(id, ['jobs'])).get(id)!
@@ -108,8 +108,8 @@ const keysOf = (assignment: ShareAssignment = []) =>
 const memberCount = fc.integer({ min: 1, max: 25 })
 const partitionCounts = fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 3 })
 
-test('the simple assignor balances members and partitions after any change, and then changes nothing', () => {
-  fc.assert(
+test('the simple assignor balances members and partitions after any change, and then changes nothing', async () => {
+  await fc.assert(
     fc.property(memberCount, partitionCounts, memberCount, partitionCounts, (before, countsBefore, members, counts) => {
       const assignments = assign(members, counts, assign(before, countsBefore))
       const keys = [...assignments.values()].map(keysOf)
@@ -124,8 +124,8 @@ test('the simple assignor balances members and partitions after any change, and 
   )
 })
 
-test('the simple assignor moves partitions only to a member that joins, while there are enough for all', () => {
-  fc.assert(
+test('the simple assignor moves partitions only to a member that joins, while there are enough for all', async () => {
+  await fc.assert(
     fc.property(memberCount, (members) => {
       const before = assign(members, [20, 7])
       const after = assign(members + 1, [20, 7], before)
