@@ -75,7 +75,7 @@ export async function checkFeatures(cluster: Cluster): Promise<readonly DoctorFi
   if (stateTopic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   const summary = `${scheduleVersion.feature} is ${level}, so each failed job stores all jobs that wait for a retry, which can fill a disk`
   const command = suggested`rookery features upgrade ${scheduleVersion.feature}`
-  return [warn('features', summary, `Once you need not go back to Rookery 0.13, run \`${command}\``)]
+  return [warn('features', summary, `Run \`${command}\``)]
 }
 
 /** No finding unless a rescue of the quorum has left something to do. */

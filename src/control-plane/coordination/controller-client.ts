@@ -21,6 +21,8 @@ export interface AskOptions {
   readonly imageDeadlineMs?: number
   /** Gets the index of the last entry that the controller had when it responded. */
   readonly onIndex?: (index: number) => void
+  /** Gets the controller that has responded, and its release if it is another node. */
+  readonly onController?: (controllerId: BrokerId, release: number | undefined) => void
 }
 
 /** Delay before a retry when the controller has moved or is unreachable. */
@@ -57,7 +59,7 @@ export class ControllerClient {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     deadlineMs: number,
-    { waitsForImage = true, imageDeadlineMs = deadlineMs, onIndex }: AskOptions = {},
+    { waitsForImage = true, imageDeadlineMs = deadlineMs, onIndex, onController }: AskOptions = {},
   ): Promise<ControllerRequests[Kind]['response']> {
     const { quorum, gate, platform } = this.#options
     for (;;) {
@@ -69,6 +71,7 @@ export class ControllerClient {
       const answer = await this.#answerOf(asked, controller, kind, deadlineMs)
       if (answer.ok) {
         onIndex?.(answer.index)
+        onController?.(controller, answer.release)
         const isApplied = () => !waitsForImage || quorum.image.index >= answer.index
         await gate.until(isApplied, imageDeadlineMs, `metadata entry ${answer.index}`)
         return answer.response

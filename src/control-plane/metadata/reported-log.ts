@@ -23,7 +23,7 @@ export interface ReadableLog {
   readonly highWatermark: Offset
   /** The last few epochs that have batches, oldest first. Empty if the log has no batch. */
   readonly epochs: readonly { readonly epoch: LeaderEpoch; readonly startOffset: Offset }[]
-  /** The number of offsets below `endOffset` whose segments were removed. Releases up to 0.13 ignore it. */
+  /** The number of offsets below `endOffset` whose segments were removed. */
   readonly missingOffsets?: number | undefined
 }
 

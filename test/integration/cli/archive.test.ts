@@ -16,7 +16,7 @@ const contentOf = (name: string) => (name === 'files.txt' ? own.join('\n') : nam
 test('a deploy from an unpacked archive leaves out the keys and the data that were written into it', async () => {
   await using folder = await temporaryFolder()
   const [root, path] = [join(folder.path, 'rookery 1'), join(folder.path, 'again.tgz')]
-  const release = { format: 1, name: '0.10.0-5d41402abc4b', version: '0.10.0', architecture: 'x64', hasCheck: true }
+  const release = { format: 1, name: '0.10.0-5d41402abc4b', version: '0.10.0', architecture: 'x64' }
   const added = ['rookery-cluster/operator/ca.key', 'dist/rookery-cluster/operator/ca.key', 'data/meta.properties']
   await writeFiles(root, Object.fromEntries([...own, ...added].map((name) => [name, contentOf(name)])))
   await writeFiles(root, { 'release.json': JSON.stringify(release) })

@@ -45,18 +45,18 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of 0.13 is upgraded and one node is taken back, under transactions, groups and jobs',
+  'a cluster of 0.14 is upgraded and one node is taken back, under transactions, groups and jobs',
   { timeout: 600_000 },
-  () => expectRestartsUnderLoad('0.13', [...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
+  () => expectRestartsUnderLoad('0.14', [...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
 )
 
 test(
-  'a cluster of 0.13 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  'a cluster of 0.14 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
   { tags: 'long', timeout: 600_000 },
-  () => expectRestartsUnderLoad('0.13', [...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
+  () => expectRestartsUnderLoad('0.14', [...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
 )
 
-test.for(['0.12', '0.11'] as const)(
+test.for(['0.13', '0.11'] as const)(
   'a cluster of %s is upgraded as a whole, under transactions, groups and jobs',
   { tags: 'long', timeout: 600_000 },
   (release) => expectRestartsUnderLoad(release, [{ direction: 'upgradeTogether', id: 2, isKilled: true }]),
@@ -113,12 +113,12 @@ async function expectRestartsUnderLoad(release: Release, restarts: readonly Rest
 }
 
 test(
-  '0.12 and this release refuse each other by name, and its cluster is upgraded as a whole',
+  '0.13 and this release refuse each other by name, and its cluster is upgraded as a whole',
   { timeout: 300_000 },
-  () => expectRefusedThenUpgraded('0.12'),
+  () => expectRefusedThenUpgraded('0.13'),
 )
 
-test.for(['0.10', '0.9', '0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2', '0.1'] as const)(
+test.for(['0.12', '0.10', '0.9', '0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2', '0.1'] as const)(
   '%s and this release refuse each other by name, and its cluster is upgraded as a whole',
   { tags: 'long', timeout: 300_000 },
   (release) => expectRefusedThenUpgraded(release),

@@ -1,7 +1,7 @@
 /**
  * Released versions of Rookery, taken from git history, for tests of upgrades.
  *
- *   const checkout = await releasedCheckout('0.13')
+ *   const checkout = await releasedCheckout('0.14')
  *   await using cluster = await ClusterProcesses.start({ checkout })
  *   await cluster.upgrade(1) // stops node 1 and starts it from this checkout
  *
@@ -28,6 +28,7 @@ export const releaseCommits = {
   '0.11': 'd178a4e9',
   '0.12': '3e3edac4',
   '0.13': '0bc438c3',
+  '0.14': 'cc9b4124',
 } as const
 
 export type Release = keyof typeof releaseCommits

@@ -7,7 +7,7 @@ import { type Release, releasedCheckout } from './released.ts'
 const topic = 'orders'
 const partitionCount = 3
 
-/** A cluster of 0.12 or older and this release refuse each other's nodes. Upgraded together, the nodes lose no record. */
+/** A cluster of 0.13 or older and this release refuse each other's nodes. Upgraded together, the nodes lose no record. */
 export async function expectRefusedThenUpgraded(release: Release, mode: Readonly<Record<string, string>> = {}) {
   await using cluster = await ClusterProcesses.start({
     checkout: await releasedCheckout(release),
@@ -29,7 +29,7 @@ export async function expectRefusedThenUpgraded(release: Release, mode: Readonly
   }
 
   await untilHealthy()
-  await expect(cluster.upgrade(3)).rejects.toThrow('last ran Rookery 0.12 or older')
+  await expect(cluster.upgrade(3)).rejects.toThrow('runs Rookery 0.13 or older')
   await cluster.downgrade(3)
   await untilHealthy()
 
@@ -37,7 +37,7 @@ export async function expectRefusedThenUpgraded(release: Release, mode: Readonly
   await cluster.upgradeTogether()
   await untilHealthy()
 
-  await expect(cluster.downgrade(3)).rejects.toThrow(/0\.12 or older|newer|schedule\.version/)
+  await expect(cluster.downgrade(3)).rejects.toThrow(/0\.13 or older|newer|schedule\.version/)
   await cluster.upgrade(3)
   await untilHealthy()
   await workload.stop()

@@ -24,8 +24,7 @@ const timeoutMs = 4000
  *
  * While retention is paused (see `retention/keep-reasons.ts`), the leader's log start doesn't move. So a follower whose disk is
  * full or nearly full also asks its leaders to resume retention. It must not delete by itself then: without a controller it
- * can't leave the ISR, and a member of the ISR that lacks the leader's oldest records stops all writes. A leader of release
- * 0.11 ignores the request, and resumes only when its own disk is nearly full.
+ * can't leave the ISR, and a member of the ISR that lacks the leader's oldest records stops all writes.
  */
 export class FullFollowers {
   readonly #options: FullFollowersOptions

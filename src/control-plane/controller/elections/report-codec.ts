@@ -1,6 +1,6 @@
 /**
  * The wire form of a replica's report. It has four states, and writes the other meanings into the numbers.
- * Release 0.13 sends and expects this form, so it stays, and only this file knows its codes:
+ * Only this file knows those codes:
  *
  * | meaning             | state   | numbers                                              |
  * |---------------------|---------|------------------------------------------------------|

@@ -29,8 +29,8 @@ import type { RecordSink } from './record-sink.ts'
 
 /** Outcome of a request. */
 export type ControllerAnswer<Response> =
-  /** The answer is true in every image that holds entry `index`. */
-  | { readonly ok: true; readonly response: Response; readonly index: number }
+  /** The answer is true in every image that holds entry `index`. Only another node tells its `release`: 0 up to 0.14. */
+  | { readonly ok: true; readonly response: Response; readonly index: number; readonly release?: number }
   /**
    * This node isn't the active controller. `mayBeStored`: it was when it decided, and the next one may keep the
    * records.

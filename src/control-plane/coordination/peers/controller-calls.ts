@@ -1,5 +1,6 @@
 import { assert, type BrokerId } from '../../../foundation/base/index.ts'
 import type { ControllerAnswer } from '../../controller/index.ts'
+import { thisRelease } from '../../metadata/index.ts'
 import type { NodeMessages, RpcChannel, RpcNetwork, RpcTarget } from '../../rpc/index.ts'
 import { RpcError } from '../../rpc/index.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
@@ -42,14 +43,14 @@ export class ControllerCalls {
       body: encodeBody(request),
     })
     const answer = messages.controllerAnswer.decode(await this.#call(target, bytes, timeoutMs))
-    const { refusal, index, body } = answer
+    const { refusal, index, body, release = 0 } = answer
     if (refusal !== undefined && refusal !== null) {
       if (refusal.reason === 'CONTROLLER_REFUSAL_REASON_OVERLOADED') {
         return { ok: false, reason: 'overloaded', mayBeStored: false }
       }
       return { ok: false, reason: 'not-controller', mayBeStored: refusal.mayBeStored }
     }
-    return { ok: true, index, response: decodeAnswer(body, kind) as ControllerRequests[Kind]['response'] }
+    return { ok: true, index, release, response: decodeAnswer(body, kind) as ControllerRequests[Kind]['response'] }
   }
 
   /** Fails the calls in flight. */
@@ -99,7 +100,12 @@ export async function answerController(
   }
   const { kind, request } = decodeRequest(message)
   const answer = await controller.ask(kind, request)
-  if (answer.ok) return messages.controllerAnswer.encode({ index: answer.index, body: encodeBody(answer.response) })
+  if (answer.ok)
+    return messages.controllerAnswer.encode({
+      index: answer.index,
+      body: encodeBody(answer.response),
+      release: thisRelease,
+    })
   const isOverloaded = answer.reason === 'overloaded'
   assert(isOverloaded || answer.reason === 'not-controller', 'a controller refuses for one of two reasons')
   const reason = isOverloaded ? 'CONTROLLER_REFUSAL_REASON_OVERLOADED' : 'CONTROLLER_REFUSAL_REASON_NOT_CONTROLLER'

@@ -2,7 +2,7 @@ import { messageOf } from '../../../foundation/base/index.ts'
 import { type NodeDescription, type NodeMessages, RpcError, type RpcNetwork, type RpcTarget } from '../../rpc/index.ts'
 import type { GrowingTimeout } from './growing-timeout.ts'
 
-/** The fault of a node that has not opened its metadata log yet. Release 0.13 sends the same text. */
+/** The fault of a node that has not opened its metadata log yet. Release 0.14 sends the same text. */
 export const startingFault = 'The node is starting'
 
 export type Described =

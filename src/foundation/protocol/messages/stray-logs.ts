@@ -1,18 +1,12 @@
 /** Rookery's own APIs for the logs that a broker has set aside. */
 import { request, response } from '../encoding/message.ts'
-import { array, boolean, bytes, int16, int32, int64, string, uuid } from '../encoding/schema.ts'
+import { array, bytes, int16, int32, int64, string, uuid } from '../encoding/schema.ts'
 
 const outcome = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }
 
 const list = { apiKey: 19_094, name: 'ListStrayLogs', versions: '0', flexible: '0+' }
 
-export const ListStrayLogsRequest = request({
-  ...list,
-  fields: {
-    /** Asks for the copies in `cut-records/` too. A broker of 0.13 lists them only then. */
-    includesCuts: boolean({ default: false, tag: 0 }),
-  },
-})
+export const ListStrayLogsRequest = request({ ...list, fields: {} })
 
 export const ListStrayLogsResponse = response({
   ...list,
@@ -38,8 +32,6 @@ export const ListStrayLogsResponse = response({
     }),
     /** Log directories that are offline, and so are not listed. */
     offlineDirectories: array({ path: string() }),
-    /** A client of 0.13 warns unless it is true. */
-    includesCuts: boolean({ default: false, tag: 0 }),
   },
 })
 

@@ -8,7 +8,7 @@ import { BrokerProcess } from '../../../support/processes/broker-process.ts'
 import { releasedCheckout } from '../../../support/processes/released.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
-const checkout = await releasedCheckout('0.13')
+const checkout = await releasedCheckout('0.14')
 const old: typeof import('../../../../src/queue.ts') = await import(join(checkout, 'src/queue.js'))
 const group = 'workers'
 const inTime = { timeoutMs: 60_000 }
@@ -22,8 +22,8 @@ async function startOldBroker() {
 
 test.for([
   ['this release', () => startBroker()],
-  ['0.13', startOldBroker],
-] as const)('workers of 0.13 and of this release share a queue on a broker of %s', async ([, start]) => {
+  ['0.14', startOldBroker],
+] as const)('workers of 0.14 and of this release share a queue on a broker of %s', async ([, start]) => {
   await using broker = await start()
   const target = { bootstrapServers: broker.bootstrapServers, topic: 'jobs' }
   const track = { group, for: '1h' }

@@ -71,7 +71,7 @@ test('the check of a move names each target that a mirror refuses', () =>
       { level: 25, isOld: true, text: 'must be a Rookery cluster' },
       { level: 3, isOld: false, text: 'has metadata.version 3, and a copy needs' },
       { level: 4, isOld: false, text: 'has metadata.version 4, and a copy needs' },
-      { level: 5, isOld: true, text: 'runs Rookery 0.12 or older' },
+      { level: 5, isOld: true, text: 'runs Rookery 0.13 or older' },
     ]
     for (const { level, isOld, text } of targets) {
       const heal = to.wire.edit(apis.ApiVersions, (response) => {

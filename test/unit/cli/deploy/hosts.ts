@@ -9,7 +9,7 @@ export const clusterId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const passwords = { admin: 'secret-a', node: 'secret-n', console: 'secret-c', metrics: 'secret-m' }
 export const machines = ['a', 'b', 'c'].map((host, index) => ({ host, nodeId: index + 1, isVoter: true }))
 export const folder = { format: 1, clusterId, port: 9092, httpPort: 9644, passwords, machines } as const
-export const release = { format: 1, name: '1.0.0-abc', version: '1.0.0', architecture: 'x64', hasCheck: true } as const
+export const release = { format: 1, name: '1.0.0-abc', version: '1.0.0', architecture: 'x64' } as const
 export const data = '/var/lib/rookery/data'
 export const noFiles = { settings: '', unit: '', authorities: '', certificate: '' }
 
