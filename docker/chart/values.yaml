@@ -86,7 +86,7 @@ tiering:
   secret: ""
 
 console:
-  # A Secret with the key `password`. Turns on the console on port 9644, and guards /metrics.
+  # A Secret with the key `password`. Turns on the console on port 9644 of the Service NAME-console, and guards /metrics.
   secret: ""
 
 metrics:

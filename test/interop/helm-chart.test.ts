@@ -14,6 +14,7 @@ import {
   variablesOf,
 } from '../platforms/docker-files.ts'
 import { openGuideShell } from '../support/manual/guide-shell.ts'
+import { readmeExample } from '../support/manual/readme.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { type RunningProgram, rookeryMain, runPeer, runProgram, startProgram } from '../support/processes/programs.ts'
@@ -168,6 +169,16 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
       selector: { 'statefulset.kubernetes.io/pod-name': `${sets.at(-1)!.metadata.name}-3` },
       ports: [{ nodePort: 30_095, targetPort: listeners[1]!.port }],
     })
+  })
+
+  test("gives the console a Service that keeps a browser with one broker, and which the manual's Ingress names", async () => {
+    const servicesWith = async (values: object) =>
+      (await render(values)).ofKind('Service').filter(({ spec }) => JSON.stringify(spec.ports).includes('9644'))
+    expect(await servicesWith({})).toEqual([])
+    const { name, port } = parse(readmeExample('console-ingress', '')).spec.rules[0].http.paths[0].backend.service
+    expect(await servicesWith({ console: { secret: 'console' }, controllers: { separate: true } })).toMatchObject([
+      { metadata: { name }, spec: { sessionAffinity: 'ClientIP', selector: { app: 'rookery-broker' }, ports: [port] } },
+    ])
   })
 
   test("opens the controllers' port only to the nodes, and gives Prometheus a password of its own", async () => {

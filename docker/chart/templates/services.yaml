@@ -40,10 +40,26 @@ spec:
   ports:
     - name: kafka
       port: 9092
-    {{- if .Values.console.secret }}
+{{- if .Values.console.secret }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "rookery.name" . }}-console
+  labels:
+    {{- include "rookery.labels" $ | nindent 4 }}
+spec:
+  # Only the node at which a browser has signed in knows its session, which lasts 12 hours.
+  sessionAffinity: ClientIP
+  sessionAffinityConfig:
+    clientIP:
+      timeoutSeconds: 43200
+  selector:
+    app: {{ $brokers.name }}
+  ports:
     - name: http
       port: 9644
-    {{- end }}
+{{- end }}
 {{- $external := .Values.external }}
 {{- range $i := until ($external.type | empty | ternary 0 (int $brokers.count)) }}
 ---
