@@ -11,7 +11,7 @@ as_root() {
 # Debian keeps ip, nft and mkfs in sbin.
 PATH="$PATH:/usr/sbin:/sbin"
 packages=()
-for need in kcat chromium:'chromium fonts-liberation' prometheus protoc:protobuf-compiler zsh fish openssl ip:iproute2 \
+for need in kcat chromium:'chromium fonts-liberation' nginx prometheus protoc:protobuf-compiler zsh fish openssl ip:iproute2 \
   nft:nftables prlimit:util-linux mkfs.ext4:e2fsprogs nc:netcat-openbsd javac:default-jdk-headless mvn:maven \
   shellcheck go:golang-go cc:'gcc libc6-dev' ssh:openssh-client mmdebstrap:'mmdebstrap gpg debian-archive-keyring'; do
   command -v "${need%%:*}" >/dev/null || read -ra packages <<<"${packages[*]} ${need#*:}"

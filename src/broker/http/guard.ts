@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { hostNameOf, isForeignName, isFromOtherSite } from '../../foundation/network/index.ts'
+import { hostNameOf, isForeignName, otherSiteFault } from '../../foundation/network/index.ts'
 import type { Clock } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import { type Reply, textReply } from './route.ts'
@@ -35,8 +35,8 @@ interface Visitor {
   readonly knowsSecret: boolean
 }
 
-/** `entrance` has the page's files, which hold no data, and the calls that sign in and out. */
-type Area = 'entrance' | 'console' | 'metrics'
+/** `files` are those of the page, which hold no data. `entrance` has the calls that sign in and out. */
+type Area = 'files' | 'entrance' | 'console' | 'metrics'
 
 /** Decides who may use the console and read the metrics. */
 export class Guard {
@@ -90,11 +90,13 @@ export class Guard {
   refusal(area: Area, visitor: Visitor): Reply | undefined {
     const reason = area === 'metrics' ? undefined : this.offReason
     if (reason !== undefined) return textReply(403, `The console is off: ${reason}`)
-    if (isFromOtherSite(visitor.headers)) return textReply(403, 'Cross-site requests are rejected')
+    // Behind a proxy that replaces Host, the page must load to show why its calls are refused.
+    const fault = area === 'files' ? undefined : otherSiteFault(visitor.headers)
+    if (fault !== undefined) return textReply(403, fault)
     if (visitor.knowsSecret) return undefined
     const { password, metricsPassword, sessions } = this.#options
-    if (password !== undefined && (area === 'entrance' || (area === 'console' && sessions.has(visitor.headers))))
-      return undefined
+    const needsPassword = area === 'metrics' || (area === 'console' && !sessions.has(visitor.headers))
+    if (password !== undefined && !needsPassword) return undefined
     const passwords = [password, area === 'metrics' ? metricsPassword : undefined].filter((each) => each !== undefined)
     if (this.#isProtected || passwords.length > 0) return this.#checkPassword(area, visitor, passwords)
     // Prometheus reaches other machines under names that the node cannot know.

@@ -113,8 +113,8 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     const address = socket.remoteAddress ?? ''
     const visitor = { headers, address, knowsSecret }
     const sessionCall = sessionCalls.get(path)
-    const isEntrance = sessionCall !== undefined || !path.startsWith('/api/')
-    const refusal = guard.refusal(route ? 'metrics' : isEntrance ? 'entrance' : 'console', visitor)
+    const area = sessionCall ? 'entrance' : path.startsWith('/api/') ? 'console' : 'files'
+    const refusal = guard.refusal(route ? 'metrics' : area, visitor)
     const isAdmitted = refusal === undefined
     if (!isAdmitted && !healthPaths.has(path)) return refusal
     const request = { method, path, query: url.searchParams, headers, body: incoming, address, isAdmitted, signal }

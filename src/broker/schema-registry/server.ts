@@ -3,10 +3,10 @@ import { pipeline } from 'node:stream/promises'
 import { deferred, isLoopback, jsonValueCountOf, maxJsonValues } from '../../foundation/base/index.ts'
 import {
   hostNameOf,
-  isFromOtherSite,
   isFromReboundPage,
   type LoopClient,
   limitConnections,
+  otherSiteFault,
   type WorkKind,
 } from '../../foundation/network/index.ts'
 import type { Socket, Timer } from '../../foundation/platform/index.ts'
@@ -170,7 +170,8 @@ export class RegistryServer {
 
   async #call(request: IncomingMessage, stream: SocketStream, client: LoopClient): Promise<unknown> {
     const { headers, url = '', method = '' } = request
-    if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
+    const fault = otherSiteFault(headers)
+    if (fault !== undefined) throw new RegistryError('forbidden', fault)
     const { localPort } = stream.socket
     if (this.#isOpenOnLoopback && isFromReboundPage(headers, localPort)) {
       const expected = `without logins, a browser must use localhost or an IP address. A reverse proxy may use any name, on a port other than ${localPort}`

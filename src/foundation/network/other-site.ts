@@ -1,16 +1,22 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { ipAddressOf } from '../base/index.ts'
 
-/** Following a link is allowed. Browsers send Sec-Fetch-Site only to HTTPS and loopback, so Origin is the fallback. */
-export function isFromOtherSite({
+/**
+ * The reason to refuse a request that another site has made. Following a link is allowed. Browsers send Sec-Fetch-Site only to
+ * HTTPS and loopback, so Origin is the fallback. A proxy that replaces Host looks the same, so the text names both headers.
+ */
+export function otherSiteFault({
   'sec-fetch-site': site,
   'sec-fetch-dest': destination,
   origin,
   host,
-}: IncomingHttpHeaders): boolean {
-  if (site === 'same-origin') return false
-  if (origin !== undefined) return URL.parse(origin)?.host !== host
-  return site !== undefined && site !== 'none' && destination !== 'document'
+}: IncomingHttpHeaders): string | undefined {
+  const rule = 'Cross-site requests are rejected'
+  if (site === 'same-origin') return undefined
+  if (origin === undefined)
+    return site === undefined || site === 'none' || destination === 'document' ? undefined : rule
+  if (URL.parse(origin)?.host === host) return undefined
+  return `${rule}: Origin is ${origin}, but Host is ${host}. A proxy must pass on the browser's Host header, with its port`
 }
 
 /** The name in a Host header, in lower case and without the brackets of IPv6. Empty if it is invalid. */

@@ -24,6 +24,7 @@ export function useBrowser(timezoneId?: string): void {
     browser = await launchBrowser()
     const context = await browser.newContext({
       viewport: desktop,
+      ignoreHTTPSErrors: true,
       ...(timezoneId && { timezoneId }),
       permissions: ['clipboard-read', 'clipboard-write'],
     })

@@ -11,6 +11,7 @@ export type PeerName =
   | 'fish'
   | 'kcat'
   | 'chromium'
+  | 'nginx'
   | 'openssl'
   | 'prlimit'
   | 'prometheus'
@@ -72,6 +73,7 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'protoc') return findProtoc()
   if (name === 'seaweedfs') return findInCache('seaweedfs', 'weed')
   if (name === 'wine') return findWine()
+  if (name === 'nginx') return findNginx()
   if (name === 'helm') return findInCache('helm', 'helm')
   if (
     name === 'kcat' ||
@@ -143,6 +145,12 @@ function findHosts(): Peer | MissingPeer {
 function findPrlimit(): Peer | MissingPeer {
   if (existsSync('/proc/self/fd') && starts('prlimit', '--version')) return { command: 'prlimit', args: [] }
   return { missing: "Linux's prlimit", remedy: 'apt-get install util-linux' }
+}
+
+/** Debian keeps it in sbin, which is not on every user's PATH. */
+function findNginx(): Peer | MissingPeer {
+  const command = ['nginx', '/usr/sbin/nginx'].find((each) => starts(each, '-v'))
+  return command === undefined ? { missing: 'nginx', remedy: 'apt-get install nginx' } : { command, args: [] }
 }
 
 /** Debian keeps the files of google/protobuf in a package of their own. */

@@ -100,3 +100,13 @@ test('a Basic login opens the console to a script, but not to a page, whose brow
     guard.refusal('console', { headers: { host: 'localhost:1', origin }, address: '', knowsSecret: false })?.headers,
   ).toBeUndefined()
 })
+
+test("behind a proxy that replaces Host, only the page's files are served, and a refusal names both headers", () => {
+  const visitor = { headers: { host: '127.0.0.1:1', origin: 'http://kafka.test' }, address: '', knowsSecret: false }
+  for (const guard of [guardOf(), guardOf({ password: 'right', sessions: { has: () => true } })]) {
+    expect(guard.refusal('files', visitor)).toBeUndefined()
+    for (const area of ['entrance', 'console', 'metrics'] as const) {
+      expect(guard.refusal(area, visitor)?.body).toContain('Origin is http://kafka.test, but Host is 127.0.0.1:1')
+    }
+  }
+})
