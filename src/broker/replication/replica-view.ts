@@ -20,7 +20,7 @@ export interface ReplicaView {
 }
 
 export interface HostedFacts {
-  readonly config: { readonly minInSyncReplicas: number }
+  readonly config: { readonly minInSyncReplicas: number | null }
   /** Set if the log could not be opened. */
   readonly failure: unknown
   /** Undefined unless the log is open. */

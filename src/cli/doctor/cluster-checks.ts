@@ -30,7 +30,7 @@ import {
 } from '../../client/engine/index.ts'
 import { metadataVersion, scheduleVersion } from '../../control-plane/metadata/index.ts'
 import { counted, messageOf, partitionName, someOf, suggested } from '../../foundation/base/index.ts'
-import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../foundation/config/index.ts'
+import { derivedMinInSync, offsetsTopic, shareStateTopic, transactionsTopic } from '../../foundation/config/index.ts'
 import { apis, ErrorCode, errorName } from '../../foundation/protocol/index.ts'
 import { durationText, sizeText } from '../terminal/output.ts'
 import { adviceText, causesText, partitionCauses } from './causes.ts'
@@ -171,7 +171,10 @@ export async function checkReplication(
   const configs = await describeConfigs(cluster, { kind: 'broker', name: String(id) })
   const value = (key: string) => Number(configs.find((each) => each.key === key)?.value ?? Number.NaN)
   const factor = value('default.replication.factor')
-  const minIsr = value('min.insync.replicas')
+  const minIsrKey = 'min.insync.replicas'
+  const sourceOf = (key: string) => configs.find((each) => each.key === key)?.source
+  const isDerived = sourceOf('data.threads') !== undefined && sourceOf(minIsrKey) === 'default'
+  const minIsr = isDerived ? derivedMinInSync({ replicas: { length: factor }, addingReplicas: [] }) : value(minIsrKey)
   for (const key of ['default.replication.factor', ...bindingInternalFactors(configs, topics)]) {
     if (value(key) > count) {
       const message = `${key}=${value(key)} with ${count === 1 ? 'one broker' : `${count} brokers`}`

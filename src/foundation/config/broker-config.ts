@@ -341,12 +341,18 @@ function requestMemoryBytesOf(values: BrokerValues): number {
 export function inheritedTopicTexts(entries: ReadonlyMap<string, ConfigEntry>): ReadonlyMap<string, string> {
   const texts = new Map<string, string>()
   for (const key of Object.values<AnyKey>(topicKeys)) {
+    // Its default depends on the partition. See `derived-minimum.ts`.
+    if (key === topicKeys.minInsyncReplicas && !isSet(entries.get(key.name))) continue
     const synonym = brokerSynonymsOf(key).find(({ name }) => (entries.get(name)?.text ?? null) !== null)
     const brokerText = synonym === undefined ? null : entries.get(synonym.name)!.text
     const text = brokerText === null ? key.defaultText : scaled(brokerText, synonym!.factor)
     if (text !== null) texts.set(key.name, text)
   }
   return texts
+}
+
+function isSet(entry: ConfigEntry | undefined): boolean {
+  return (entry?.dynamicText ?? entry?.clusterDefaultText ?? entry?.staticText ?? null) !== null
 }
 
 /** `text` times `factor`; anything below zero, "no limit" in hours and minutes too, is -1. */

@@ -1,7 +1,7 @@
 /** Three nodes without `default.replication.factor`. */
 import { expect, test } from 'vitest'
 import { createDeclaredTopics, topicRequests } from '../../../src/broker/node/index.ts'
-import { createTopics, readBrokerSettings } from '../../../src/client/engine/index.ts'
+import { createTopics, describeConfigs, readBrokerSettings } from '../../../src/client/engine/index.ts'
 import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
 import { Site } from '../simulator/cluster/site.ts'
 import { History } from '../simulator/node/history.ts'
@@ -37,6 +37,22 @@ test('a topic gets three replicas while a broker is down, and tools see that fac
   await run(create('orders'))
   expect(await replicaCount('orders')).toBe(3)
   expect((await run(readBrokerSettings(cluster)))?.get('default.replication.factor')).toBe('3')
+})
+
+test.each([
+  { replicationFactor: -1, minimum: '2' },
+  { replicationFactor: 3, minimum: '2' },
+  { replicationFactor: 2, minimum: '1' },
+])('a topic with the factor $replicationFactor has min.insync.replicas=$minimum, and stores none', async (each) => {
+  const { site, cluster, run, create, replicaCount } = await startNodes()
+  await run(create('orders', each.replicationFactor))
+  await replicaCount('orders')
+  const described = await run(describeConfigs(cluster, { kind: 'topic', name: 'orders' }))
+  expect(described.find(({ key }) => key === 'min.insync.replicas')).toMatchObject({
+    value: each.minimum,
+    source: 'default',
+  })
+  expect(site.servers[0]!.image!.configs.of('topic', 'orders').size).toBe(0)
 })
 
 test('a topic that the first node declares gets three replicas, although the others register later', async () => {

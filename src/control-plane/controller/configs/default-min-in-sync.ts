@@ -1,7 +1,7 @@
 /**
  * Copies the controller's min.insync.replicas into the cluster defaults. The ELR relies on the high watermark stopping below
  * that value, so the controller and all leaders must read the same one from the metadata. If it is absent the controller
- * assumes 1, and no replica is eligible. A value of 1 is not stored, because it would override a later edit of the files.
+ * derives the value as the leaders do, or assumes 1 if one of them may not. A value of 1 is not stored, because it would override a later edit of the files.
  */
 import { partitionName } from '../../../foundation/base/index.ts'
 import type { MetadataImage, MetadataRecord } from '../../metadata/index.ts'

@@ -179,7 +179,7 @@ export const topicKeys = declareKeys({
   minInsyncReplicas: int('min.insync.replicas', {
     default: 1,
     min: 1,
-    doc: 'A write with acks=all is rejected while fewer replicas than this are in sync',
+    doc: 'A write with acks=all is rejected while fewer replicas than this are in sync. If nobody has set it, it is 2 for a partition with three or more replicas',
   }),
   preallocate: boolean('preallocate', { default: false, doc: 'Preallocates the full size of a new segment on disk' }),
   remoteCopyLagBytes: long('remote.copy.lag.bytes', {

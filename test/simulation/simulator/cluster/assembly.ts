@@ -87,10 +87,16 @@ export async function assembleCluster(options: ClusterOptions) {
     logDirectory,
     hostOf: (id: number) => allNames.find((name) => nodeIdOf(name) === id)!,
   }
+  const minimum = scenario.setsMinInSync ? ['min.insync.replicas=2'] : []
   const servers = allNames.map(
     (name): Server =>
       new Server(simulation.host(name), () => world, {
-        settings: [...memberSettings(nodeIdOf(name), layout), ...scenario.settings, ...(options.settings ?? [])],
+        settings: [
+          ...memberSettings(nodeIdOf(name), layout),
+          ...minimum,
+          ...scenario.settings,
+          ...(options.settings ?? []),
+        ],
         logger: options.createLogger?.(name, { now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
         drawSettings: pushDraws(seed, name),
         mayFailToStart: true,
@@ -122,6 +128,7 @@ export async function assembleCluster(options: ClusterOptions) {
     patienceMs,
     longestPatienceMs,
     replicationFactor: nodeNames.length,
+    derivesMinInSync: !scenario.setsMinInSync,
     incarnation: 0,
   } satisfies ClusterWorld
   simulation.checkAfterEachEvent((host) => {

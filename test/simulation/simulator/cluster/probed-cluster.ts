@@ -143,7 +143,7 @@ export class ProbedCluster {
   async #startNode(id: number, options: ClusterOptions & ClusterLayout): Promise<void> {
     const { settings = [], hasThreads, seed = defaultSeed } = options
     const platform = this.#behindFirewalls(id, this.host(id).platform)
-    const overrides = [...memberSettings(id, options), 'min.insync.replicas=2', ...settings]
+    const overrides = [...memberSettings(id, options), ...settings]
     const node = await startMember(this.host(id), overrides, () => ({
       platform,
       logger: recorder(this.lines, { node: id }),

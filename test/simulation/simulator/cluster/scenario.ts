@@ -12,6 +12,8 @@ export interface ClusterScenario extends Omit<Scenario, 'faults'> {
   readonly hasSeparateRoles: boolean
   /** Who votes may change: the nodes find each other by `controller.quorum.bootstrap.servers`. */
   readonly isDynamic: boolean
+  /** The nodes' files have `min.insync.replicas=2`. Otherwise they derive it. */
+  readonly setsMinInSync: boolean
   /**
    * Acknowledgements don't wait for syncs: they stand by there being copies, so that no second node loses power before the first
    * has come back and has everything.
@@ -93,7 +95,6 @@ export function drawClusterScenario(random: Random, only: readonly ClusterFault[
   const pick = <T>(values: readonly T[]): T => values[random.int(values.length)]!
   const isVolatile = only === undefined && chance(0.25)
   const settings = [
-    'min.insync.replicas=2',
     `replica.lag.time.max.ms=${pick([300, 2000, 10_000])}`,
     `replica.fetch.wait.max.ms=${pick([100, 500, 500])}`,
     `replica.high.watermark.checkpoint.interval.ms=${pick([20, 200, 5000])}`,
@@ -154,6 +155,7 @@ export function drawClusterScenario(random: Random, only: readonly ClusterFault[
   const drawn = [...(isVolatile ? harmlessFaults : allFaults), ...(isDynamic ? quorumFaults : [])]
   return {
     settings,
+    setsMinInSync: true,
     topics,
     producers,
     consumerCount: between(1, 2),

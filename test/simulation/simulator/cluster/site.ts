@@ -18,7 +18,7 @@ import { type ClusterWorld, nodeIdOf } from './world.ts'
 import type { SimulatedZooKeeper } from './zookeeper.ts'
 
 interface SiteOptions {
-  /** False leaves `default.replication.factor` and `min.insync.replicas` unset. */
+  /** False leaves `default.replication.factor` unset. */
   readonly setsReplication?: boolean
   readonly zookeeper?: SimulatedZooKeeper | undefined
   readonly loggerOf?: ((name: string) => Logger | undefined) | undefined
@@ -58,9 +58,7 @@ export class Site {
       ...(moreSettings.some((each) => each.startsWith('replica.selector.class')) ? [`broker.rack=${name}`] : []),
       'log.flush.interval.messages=1',
       ...moreSettings,
-      ...(setsReplication
-        ? [`default.replication.factor=${nodeCount}`, `min.insync.replicas=${Math.min(2, nodeCount)}`]
-        : []),
+      ...(setsReplication ? [`default.replication.factor=${nodeCount}`] : []),
     ]
     const servers = names.map(
       (name) =>

@@ -5,8 +5,11 @@ import type { TopicPlan } from './scenario.ts'
 
 /** Creates a topic, whatever it takes. */
 export async function createTopic(client: Client, plan: TopicPlan): Promise<SimulatedTopic> {
-  const { name, partitionCount, isDurable, hasRetention, isCompacted, configs } = plan
+  const { name, partitionCount, isDurable, hasRetention, isCompacted } = plan
   const replicationFactor = plan.replicationFactor ?? client.world.replicationFactor
+  // The faults would lose the records of two replicas that have the default minimum of 1.
+  const needsMinimum = client.world.derivesMinInSync === true && replicationFactor === 2
+  const configs = { ...(needsMinimum && { 'min.insync.replicas': '2' }), ...plan.configs }
   for (;;) {
     const answer = await client.request(apis.CreateTopics, 7, {
       topics: [

@@ -19,6 +19,8 @@ export interface ClientWorld {
   readonly patienceMs: number
   /** Of the topics that are made. */
   readonly replicationFactor: number
+  /** The nodes leave `min.insync.replicas` at its default. */
+  readonly derivesMinInSync?: boolean
   /** Counts the runs of the node, where there is one. */
   readonly incarnation: number
 }

@@ -12,7 +12,7 @@ import { replacing } from '../cluster/replacing.ts'
 import { runCluster } from '../cluster/run.ts'
 import { expectCaught, timeout } from '../series.ts'
 import { swarmBugs } from '../swarm/bugs.ts'
-import { lateNames, seedsWith, staleNames } from '../swarm/draw.ts'
+import { lateNames, type Name, seedsWith, staleNames } from '../swarm/draw.ts'
 import { runSwarm } from '../swarm/run.ts'
 import { slipBugs } from '../swarm/slips/bugs.ts'
 
@@ -48,14 +48,10 @@ describe.each([
 ])('%s finds the bug when', { timeout }, (_finder, bugs) => {
   test.for(Object.entries(bugs))('%s', async ([, bug]) => {
     const seeds = seedsWith(bug.needs, bug.seed)
-    // No bug needs these, and the seeds were found without them.
-    const without = [
-      'capped-disks',
-      'switching-logs',
-      ...staleNames,
-      ...lateNames,
-      ...(bug.needs.includes('rescue') ? [] : ['rescue']),
-    ]
+    // The seeds were found without these, unless the bug needs one.
+    const without = ['capped-disks', 'switching-logs', ...staleNames, ...lateNames, 'default-minimum', 'rescue'].filter(
+      (name) => !bug.needs.includes(name as Name),
+    )
     await expectCaught(bug, 400, () => runSwarm({ seed: seeds.next().value, without }))
   })
 })

@@ -25,6 +25,7 @@ const features = {
   crowd: 0.08,
   rescue: 0.15,
   'tiny-limits': 0.4,
+  'default-minimum': 0.5,
 } as const
 
 const faults = {
@@ -108,6 +109,7 @@ const lateFaults = {
   'removed-segment': 0.6,
   'slow-voters': 0.35,
   'removed-replicas': 0.15,
+  'minimum-in-file': 0.5,
 } as const
 
 export const lateNames = Object.keys(lateFaults)
@@ -151,6 +153,8 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   // ZooKeeper's controller takes no reports of replicas. Removals expect one log directory.
   [/^zookeeper$/, /^(removed-.*|slow-voters)$/],
   [/^directory-/, /^removed-/],
+  // It needs eligible leader replicas, a new topic, and restarts of one node after the other.
+  [/^(zookeeper|small-heap|directory-.*|lasting.*)$/, /^minimum-in-file$/],
   // A last act expects several copies of every topic. A new topic would be refused as a flood.
   [/^(slip-(all-nodes|metadata)|rescue|small-heap)$/, /^removed-replicas$/],
 ]

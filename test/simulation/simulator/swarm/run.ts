@@ -59,6 +59,8 @@ export async function runSwarm(options: SwarmOptions) {
     configs: {
       'max.message.bytes': '16384',
       'internal.segment.bytes': random.pick(['1500', '4000', '8000']),
+      // A move may leave two replicas.
+      ...(has('default-minimum') && has('moves') && { 'min.insync.replicas': '2' }),
       ...configs,
     },
   })
@@ -92,6 +94,7 @@ export async function runSwarm(options: SwarmOptions) {
     isDynamic:
       !has('zookeeper') &&
       (isDamaging || faults.some((each) => /wipe|revote|slip-voters/.test(each)) || random.chance(0.3)),
+    setsMinInSync: !has('default-minimum'),
     isVolatile: false,
     isShort: true,
     usesClient: true,

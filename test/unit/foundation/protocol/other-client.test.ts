@@ -33,7 +33,10 @@ test.each(cases)('@platformatic/kafka reads $name response, version $version, as
   const { response, version, key, parser } = each
   await fc.assert(
     fc.property(arbitraryValue(response.fields, version), (arbitrary) => {
-      const value = withoutErrors(arbitrary) as Record<string, unknown>
+      const value = withoutErrors(arbitrary, key === apis.ShareFetch.key ? Buffer.alloc(0) : null) as Record<
+        string,
+        unknown
+      >
       const writer = new Writer()
       encodeMessage(response, version, value, writer)
       const reader = platformatic.Reader.from(Buffer.concat(writer.finish()))
@@ -51,14 +54,14 @@ test('the other client has parsers for most versions, which were compared by man
 })
 
 /** The same without what makes the client throw, and without records, which it would take apart. */
-function withoutErrors(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutErrors)
+function withoutErrors(value: unknown, noRecords: Buffer | null): unknown {
+  if (Array.isArray(value)) return value.map((each) => withoutErrors(each, noRecords))
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return value
   return Object.fromEntries(
     Object.entries(value).map(([name, inner]) => {
-      if (name === 'records') return [name, null]
+      if (name === 'records') return [name, noRecords]
       if (name === 'recordErrors') return [name, []]
-      return [name, /errorCode/i.test(name) ? 0 : withoutErrors(inner)]
+      return [name, /errorCode/i.test(name) ? 0 : withoutErrors(inner, noRecords)]
     }),
   )
 }
@@ -94,6 +97,9 @@ function compare(field: Field, version: number, ours: unknown, theirs: unknown):
         1,
       )
     }
+    case 'records':
+      expect(theirs).toHaveLength(0)
+      return 1
     case 'uuid':
       expect(String(theirs).replaceAll('-', '')).toBe(uuidToBytes(String(ours))?.toString('hex'))
       return 1

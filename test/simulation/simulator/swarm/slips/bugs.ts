@@ -46,6 +46,13 @@ export const slipBugs: Readonly<Record<string, SwarmBug>> = {
       ),
   },
 
+  'the controller derives min.insync.replicas although a broker has 1 in its file': {
+    property: /^candidates have all that is committed/,
+    needs: ['default-minimum', 'minimum-in-file'],
+    seed: 1,
+    install: () => replacing(PartitionRules, 'derivesMinInSync', () => true),
+  },
+
   'brokers believe an emptied ZooKeeper that has their cluster id': {
     property: staysInFiles,
     needs: ['zookeeper', 'slip-metadata'],

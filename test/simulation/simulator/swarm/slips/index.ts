@@ -8,6 +8,7 @@
 import type { OwnFault } from '../../cluster/nemesis.ts'
 import type { LastAct } from '../../cluster/run.ts'
 import { loseMajority } from './lost-majority.ts'
+import { minimumInOneFile } from './minimum-in-file.ts'
 import { slipInMove } from './moves.ts'
 import { slipOnOneNode } from './settings.ts'
 import { slipWithVoters } from './voters.ts'
@@ -27,6 +28,7 @@ export function operatorSlips(
       'slip-one-node': slipOnOneNode,
       'slip-move': slipInMove,
       'slip-voters': slipWithVoters,
+      'minimum-in-file': minimumInOneFile,
       'slip-all-nodes': atTheEnd((stage) => slipOnAllNodes(stage, wrongSettings, openStore)),
       'slip-metadata': atTheEnd((stage) => slipOnAllNodes(stage, lostMetadata, openStore)),
     },

@@ -64,13 +64,13 @@ export const slipInMove: OwnFault = async (nemesis) => {
   await deleteTopic(admin, topicId)
 }
 
-async function until(nemesis: ClusterNemesis, isReached: () => boolean): Promise<boolean> {
+export async function until(nemesis: ClusterNemesis, isReached: () => boolean): Promise<boolean> {
   for (let leftMs = patienceMs; leftMs > 0 && !isReached(); leftMs -= 20) await nemesis.pass(20, 20)
   return isReached()
 }
 
 /** Null lifts the throttle. */
-async function throttle(admin: Client, brokerId: number, bytesPerSecond: string | null): Promise<void> {
+export async function throttle(admin: Client, brokerId: number, bytesPerSecond: string | null): Promise<void> {
   const configs = [{ name: throttleKey, configOperation: bytesPerSecond === null ? 1 : 0, value: bytesPerSecond }]
   const resources = [{ resourceType: resourceTypes.broker, resourceName: String(brokerId), configs }]
   for (; ; await admin.sleep(50)) {
