@@ -15,6 +15,8 @@ export type {
   AddedJob,
   AddOptions,
   CancelOutcome,
+  ClearOptions,
+  ClearResult,
   ConsumerStatus,
   DiscardResult,
   FoundJobs,

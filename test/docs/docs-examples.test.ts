@@ -121,6 +121,32 @@ test('the guide lists and retries failed jobs from code', async () => {
   })
 })
 
+test('the guide clears a queue', async () => {
+  await using own = await startBroker({ topics: ['emails'] })
+  const path = join(folder.path, 'cleared.mjs')
+  const opening = readmeExample('file=worker.mjs', own.bootstrapServers).split('await work(')[0]
+  await writeFile(
+    path,
+    [opening, readmeExample('cleared-jobs', ''), 'console.log(String(cleared)); await queue.close()'].join('\n'),
+  )
+  expect(await runProgram(process.execPath, [path])).toMatchObject({ exitCode: 0, stdout: '1\n' })
+})
+
+test('in the recipe for keys, the jobs of one wallet do not overlap', async () => {
+  await using own = await startBroker()
+  const path = join(folder.path, 'wallets.mjs')
+  await writeFile(path, readmeExample('file=wallets.mjs', own.bootstrapServers))
+  const program = startProgram(process.execPath, [path])
+  try {
+    await program.until(({ stdout }) => stdout.match(/Charged \w+\n/g)?.length === 3, 'all jobs have run')
+    const ofAnna = program.lines().filter((line) => line.endsWith('anna'))
+    expect(ofAnna).toEqual(['Charging anna', 'Charged anna', 'Charging anna', 'Charged anna'])
+  } finally {
+    program.kill('SIGINT')
+    await program.ended()
+  }
+})
+
 test('in the recipe for priorities, an urgent job passes a backlog', async () => {
   await using own = await startBroker()
   const path = join(folder.path, 'priorities.mjs')

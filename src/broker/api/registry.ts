@@ -40,6 +40,7 @@ import { findCoordinator } from './handlers/find-coordinator.ts'
 import { heartbeat } from './handlers/heartbeat.ts'
 import { incrementalAlterConfigs } from './handlers/incremental-alter-configs.ts'
 import { initProducerId } from './handlers/init-producer-id.ts'
+import { jobChangeApis } from './handlers/job-changes.ts'
 import { joinGroup } from './handlers/join-group.ts'
 import { leaveGroup } from './handlers/leave-group.ts'
 import { listConfigResources } from './handlers/list-config-resources.ts'
@@ -148,4 +149,4 @@ export const servedApis: readonly ServedApi[] = [
   .sort((left, right) => left.api.key - right.api.key)
 
 /** The APIs of a node: those of `servedApis`, and the unlisted ones that are Rookery's own. */
-export const nodeApis: readonly ServedApi[] = [...servedApis, replicate, relay, ...strayLogApis]
+export const nodeApis: readonly ServedApi[] = [...servedApis, replicate, relay, ...strayLogApis, ...jobChangeApis]

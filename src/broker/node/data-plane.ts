@@ -222,6 +222,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
       (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
     scheduleLookups: {
       lookUp: async (...input) => (await parts.schedules.lookUp(...input)) ?? (await threads.lookUpJobs(...input)),
+      change: async (...input) => (await parts.schedules.change(...input)) ?? (await threads.changeJobs(...input)),
       proveLeadership: coordinators.proveLeadership,
     },
     producerIds,

@@ -16,6 +16,15 @@ export function isCancellation(key: Buffer): boolean {
   return cancelPrefix.equals(key.subarray(0, cancelPrefix.length))
 }
 
+/** The value of the cancellation of a job that has never reached the queue. */
+export const withdrawal = { isWithdrawn: true }
+const withdrawalBytes = Buffer.from(JSON.stringify(withdrawal))
+
+/** True for a cancellation that a worker may still have to find. */
+export function guardsQueuedJob(key: Buffer, value: Buffer): boolean {
+  return isCancellation(key) && !withdrawalBytes.equals(value)
+}
+
 export class Cancellations {
   readonly #call: ScheduleCall
   /** The target has no job that was cancelled before this time. */

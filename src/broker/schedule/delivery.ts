@@ -110,12 +110,14 @@ function successorOf({ key, value, headers }: RecordContent, nextMs: number | un
   return { timestamp: nowMs, key, value, headers: withHeaders(kept, [dueAt]) }
 }
 
-export function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
-  if (batchHeaderBytes + sizeOf(record) <= maxMessageBytes) return true
-  const { key, value, headers = [] } = record
+/** Several records must fit one batch. */
+export function fits(content: RecordInput | readonly RecordInput[], { maxMessageBytes }: TopicConfig): boolean {
+  const records = 'timestamp' in content ? [content] : content
+  if (records.reduce((sum, record) => sum + sizeOf(record), batchHeaderBytes) <= maxMessageBytes) return true
+  const { key, value, headers = [] } = records[0]!
   // A record may have unpacked to 64 MiB, which is not worth a copy.
   if ((key?.length ?? 0) + (value?.length ?? 0) + encodedSizeOf(headers) > maxMessageBytes) return false
-  return buildBatch({ records: [record] }).length <= maxMessageBytes
+  return buildBatch({ records }).length <= maxMessageBytes
 }
 
 /** Offsets come in strides, since tombstones and markers lie between the records. A plain modulo would skip partitions. */

@@ -1,7 +1,7 @@
 import type { TopicConfig } from '../../foundation/config/index.ts'
 import { CorruptBatchError, type RecordInput } from '../../foundation/protocol/index.ts'
 import { inBatches, sizeOf } from './batches.ts'
-import { type Cancellations, cancellationStepMs, isCancellation } from './cancellations.ts'
+import { type Cancellations, cancellationStepMs, guardsQueuedJob } from './cancellations.ts'
 import type { DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
@@ -37,7 +37,7 @@ export async function expireKept(parts: ExpiryParts): Promise<void> {
     // Memory has only a hash of each key.
     const contents = await log.recordsAt(Float64Array.from(expired, ({ offset }) => offset).sort())
     const hasCancellation = [...contents.values()].some(
-      (content) => !(content instanceof CorruptBatchError) && isCancellation(content.key!),
+      (content) => !(content instanceof CorruptBatchError) && guardsQueuedJob(content.key!, content.value!),
     )
     if (hasCancellation) await cancellations.update(config.schedule!.target, trustedMs)
     await log.atLogEnd(() => {
@@ -47,7 +47,7 @@ export async function expireKept(parts: ExpiryParts): Promise<void> {
         // A tombstone would delete the later record of this key too.
         if (log.isUnsettled(record.id)) kept.setAside(record, 'unsettled')
         else if (content === undefined || content instanceof CorruptBatchError) kept.remove(record)
-        else if (isCancellation(content.key!) && cancellations.isNeeded(content.appendedAtMs)) {
+        else if (guardsQueuedJob(content.key!, content.value!) && cancellations.isNeeded(content.appendedAtMs)) {
           kept.set(content.key!, record.offset, trustedMs + cancellationStepMs, record.sizeBytes, 'state')
         } else {
           tombstones.push({ timestamp: nowMs, key: content.key, value: null })

@@ -24,7 +24,7 @@ const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid', 'end
 export type AsideReason = (typeof reasons)[number]
 
 /** `job` is a pending job with terms, or the kept record `job:ID`. `state` is any other record of the queue's own but a hold. */
-const roles = ['other', 'job', 'hold', 'state'] as const
+const roles = ['other', 'job', 'hold', 'state', 'repeated'] as const
 export type RecordRole = (typeof roles)[number]
 
 /** A record that was found by its key. */
@@ -154,6 +154,25 @@ export class PendingRecords {
       offset: this.#offsets[slot]!,
       dueMs: invalid.has(slot) ? undefined : this.#dueMs[slot],
     }))
+  }
+
+  /**
+   * The offsets below `endOffset` of some records that don't repeat, in no order: those that are due at `nowMs`, or the others.
+   * An invalid record is never due.
+   */
+  offsetsOf(isDue: boolean, nowMs: number, endOffset: Offset, maxCount: number): Offset[] {
+    const offsets: Offset[] = []
+    const repeated = roles.indexOf('repeated')
+    const addFrom = (slots: Iterable<number>, isValid = true) => {
+      for (const slot of slots) {
+        if (offsets.length === maxCount) return
+        const isMeant = (isValid && this.#dueMs[slot]! <= nowMs) === isDue && this.#roles[slot] !== repeated
+        if (isMeant && this.#offsets[slot]! < endOffset) offsets.push(this.#offsets[slot]!)
+      }
+    }
+    for (const reason of reasons) if (reason !== 'ended') addFrom(this.#asideFor(reason), reason !== 'invalid')
+    if (!isDue || this.nextDueMs <= nowMs) addFrom(this.#heap.subarray(0, this.#queuedCount))
+    return offsets
   }
 
   setAside({ slot }: DueRecord, reason: AsideReason): void {

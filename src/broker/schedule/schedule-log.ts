@@ -108,8 +108,12 @@ export class ScheduleLog {
     return this.#unsettled.has(id)
   }
 
-  /** The records at these ascending offsets. Compaction may have removed some. */
-  async recordsAt(offsets: Float64Array): Promise<Contents> {
+  get hasUnsettled(): boolean {
+    return this.#unsettled.size > 0
+  }
+
+  /** The records at these ascending offsets. Compaction may have removed some. With `isKeyEnough` they lack value and headers. */
+  async recordsAt(offsets: Float64Array, { isKeyEnough = false } = {}): Promise<Contents> {
     const found: Contents = new Map()
     for (let next = 0; next < offsets.length;) {
       const isAlone = (offsets[next + 1] ?? Number.POSITIVE_INFINITY) - offsets[next]! > nearOffsets
@@ -118,7 +122,7 @@ export class ScheduleLog {
       const nextOffset = await this.#read(range, async (batch) => {
         const first = next
         while (offsets[next]! <= batch.lastOffset) next++
-        if (next > first) await this.#copy(batch, offsets.subarray(first, next), found)
+        if (next > first) await this.#copy(batch, offsets.subarray(first, next), found, isKeyEnough)
       })
       while (offsets[next]! < nextOffset) next++
       if (this.#pace.isSpent) await this.#pace.nextTurn()
@@ -180,13 +184,14 @@ export class ScheduleLog {
     }
   }
 
-  async #copy(batch: BatchView, offsets: Float64Array, found: Contents) {
+  async #copy(batch: BatchView, offsets: Float64Array, found: Contents, isKeyEnough: boolean) {
     try {
       const cursor = new RecordCursor(batch, await this.#open(batch))
       for (let next = 0; next < offsets.length && cursor.next(false);) {
         while (offsets[next]! < cursor.offset) next++
         if (offsets[next] !== cursor.offset) continue
-        found.set(offsets[next++]!, { ...cursor.copyContent(), appendedAtMs: cursor.timestamp })
+        const content = isKeyEnough ? keyOnly(cursor) : cursor.copyContent()
+        found.set(offsets[next++]!, { ...content, appendedAtMs: cursor.timestamp })
         if (this.#pace.isSpent) await this.#pace.nextTurn()
       }
     } catch (error) {
@@ -230,6 +235,11 @@ export class ScheduleLog {
   #requireLed(): void {
     if (!this.isLed) throw new DeliveryError('This broker no longer leads the partition')
   }
+}
+
+function keyOnly(cursor: RecordCursor): RecordContent {
+  const { key } = cursor.content()
+  return { key: key && Buffer.from(key), value: null, headers: [] }
 }
 
 /** A function of its own, because V8 optimizes this loop sooner than one in an async function. */

@@ -12,12 +12,15 @@ export async function surveySchedule(
   log: ScheduleLog,
   pending: PendingRecords,
   maxListed: number,
-): Promise<Omit<JobSurvey, 'kept' | 'dropped'>> {
+  nowMs: number,
+): Promise<Omit<JobSurvey, 'kept' | 'dropped' | 'lastCancelMs'>> {
   const counts = {
     waiting: 0,
     running: 0,
     scheduled: pending.size - pending.countOf('ended'),
+    due: pending.offsetsOf(true, nowMs, log.settledOffset, Number.POSITIVE_INFINITY).length,
     deleted: 0,
+    awaitsClaims: false,
     isExact: true,
     endOffset: log.settledOffset,
   }
@@ -40,6 +43,8 @@ export async function surveySchedule(
         zone: text(scheduleHeaders.zone),
         valueStart: Buffer.from(content.value?.subarray(0, jobListLimits.valueBytes) ?? []),
         runningMs: -1,
+        token: null,
+        isDue: dueMs !== undefined && dueMs <= nowMs && text(scheduleHeaders.repeat) === null,
       })
     }
   }

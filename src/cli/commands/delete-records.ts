@@ -10,6 +10,7 @@ import {
   parseFroms,
   startingOffsetsEach,
 } from '../../client/engine/index.ts'
+import { requireNoUnfinishedJobs } from '../../client/jobs/index.ts'
 import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
@@ -20,6 +21,7 @@ export interface DeleteRecordsOptions extends ClusterCommandOptions {
   /** All when left out. */
   readonly partition?: readonly number[]
   readonly execute?: boolean
+  readonly force?: boolean
 }
 
 interface Deletion extends TopicPartition {
@@ -34,13 +36,11 @@ export async function deleteRecordsBefore(topics: readonly string[], options: De
   const executed = options.execute === true
   await withCluster(options, async (cluster) => {
     const partitions = await planDeletions(cluster, topics, before, options.partition)
-    if (executed) {
-      const changed = partitions.filter(({ firstOffset, newFirstOffset }) => newFirstOffset > firstOffset)
-      await deleteRecords(
-        cluster,
-        changed.map((each) => ({ ...each, beforeOffset: each.newFirstOffset })),
-      )
-    }
+    const cuts = partitions
+      .filter(({ firstOffset, newFirstOffset }) => newFirstOffset > firstOffset)
+      .map((each) => ({ ...each, beforeOffset: each.newFirstOffset }))
+    if (options.force !== true) await requireNoUnfinishedJobs(cluster, cuts)
+    if (executed) await deleteRecords(cluster, cuts)
     await show(options, { executed, partitions }, () =>
       table(
         [

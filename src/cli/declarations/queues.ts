@@ -1,13 +1,14 @@
 /** Declares `queues`. */
-import type { Command } from 'commander'
-import type { ListJobsOptions, RetryOptions } from '../commands/queues.ts'
+import { Argument, type Command } from 'commander'
+import type { ClearedState } from '../../client/jobs/index.ts'
+import type { ClearOptions, ListJobsOptions, RetryOptions } from '../commands/queues.ts'
 import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { connected, wholeNumber } from '../options.ts'
 
 export function addQueues(program: Command): void {
   const queues = program
     .command('queues')
-    .description('show and find the jobs of share groups, retry failed ones, and pause a group')
+    .description('show and find the jobs of share groups, retry or clear them, and pause a group')
   connected(
     queues.command('list', { isDefault: true }).description('count the waiting, running, scheduled and failed jobs'),
   ).action(async (options: ClusterCommandOptions) => (await import('../commands/queues.ts')).list(options))
@@ -67,5 +68,18 @@ export function addQueues(program: Command): void {
       .option('--execute', 'discard the jobs'),
   ).action(async (id: string, jobs: string[], options: RetryOptions) =>
     (await import('../commands/queues.ts')).discard(id, jobs, options),
+  )
+  connected(
+    queues
+      .command('clear')
+      .description('preview the end of all jobs in one state, and end them with --execute')
+      .argument('<group>')
+      .addArgument(
+        new Argument('<state>', 'running and repeated jobs stay').choices(['waiting', 'scheduled', 'failed']),
+      )
+      .option('--topic <topic>', "only this one of the group's topics, or one that has had no worker yet")
+      .option('--execute', 'end the jobs, and free their ids'),
+  ).action(async (id: string, state: ClearedState, options: ClearOptions) =>
+    (await import('../commands/queues.ts')).clear(id, state, options),
   )
 }

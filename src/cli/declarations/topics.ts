@@ -100,6 +100,7 @@ export function addTopics(program: Command): void {
     .requiredOption('--before <place>', `the first record to keep; latest keeps none. One of ${positionsOption}`)
     .option('-p, --partition <number>', 'only this partition of each topic; repeatable', collectNumbers)
     .option('--execute', 'delete the records')
+    .option('--force', 'delete unfinished jobs of a queue, although their ids stay held')
     .action(async (names: string[], options: DeleteRecordsOptions) =>
       (await import('../commands/delete-records.ts')).deleteRecordsBefore(names, options),
     )

@@ -109,6 +109,27 @@ export class FailedEntries {
     yield* [...this.#unusual]
   }
 
+  /** Visits every job, mostly the newest first. It makes no objects, and so is much faster than the iterator. */
+  forEachLetter(
+    visit: (offset: Offset, timestamp: number, letterPartition: number, letterOffset: Offset) => void,
+  ): void {
+    for (let row = this.#rowCount - 1; row >= 0; row--) {
+      const chunk = this.#chunkOf(row)
+      const start = startOf(row)
+      const offset = chunk.readDoubleLE(start + at.offset)
+      if (offset === noOffset) continue
+      const timestamp = chunk.readDoubleLE(start + at.timestamp)
+      visit(
+        offset,
+        timestamp,
+        chunk.readInt32LE(start + at.letterPartition),
+        chunk.readDoubleLE(start + at.letterOffset),
+      )
+    }
+    for (const [offset, last] of this.#unusual)
+      for (const each of chainOf(last)) visit(offset, each.timestamp, each.letterPartition, each.letterOffset)
+  }
+
   #entryOf(row: number): Entry {
     const [chunk, start] = [this.#chunkOf(row), startOf(row)]
     return {

@@ -5,7 +5,7 @@ import { pause, within } from '../../foundation/platform/index.ts'
 import { apis, resourceTypes } from '../../foundation/protocol/index.ts'
 import type { BrokerConnection, Cluster } from '../engine/index.ts'
 import { alterConfigs, fetchShareOffsets } from '../engine/index.ts'
-import { hasJobIds, withLevelFault } from './job-ids-level.ts'
+import { hasJobIds } from './job-ids-level.ts'
 
 /** Each applies to one partition. Null is no limit. */
 export interface GroupLimits {
@@ -73,7 +73,7 @@ async function changeSettings(cluster: Cluster, groupId: string, values: Readonl
   )
   await cluster.retrying(async () => {
     const refusal = await alterConfigs(cluster, { kind: 'group', name: groupId }, changes, false)
-    if (refusal !== undefined) throw withLevelFault(refusal)
+    if (refusal !== undefined) throw refusal
   })
   const { clock, timers } = cluster.platform
   const deadlineMs = clock.monotonic() + maxSpreadMs

@@ -1,7 +1,7 @@
 /** Unique and tracked jobs, and the limits of a group, need `schedule.version` 2. An older broker would ignore their headers. */
 import { RookeryError, suggested } from '../../foundation/base/index.ts'
 import type { Cluster } from '../engine/index.ts'
-import { featuresOf, RequestRefusedError } from '../engine/index.ts'
+import { featuresOf } from '../engine/index.ts'
 
 const feature = 'schedule.version'
 const level = 2
@@ -10,13 +10,11 @@ export class JobIdsOffError extends RookeryError {
   override readonly code = 'SCHEDULE_VERSION_TOO_LOW'
 
   /** `isRookery` is false for a cluster without the feature at any level. */
-  constructor(isRookery: boolean, cause?: unknown) {
+  constructor(isRookery: boolean) {
     const remedy = isRookery
       ? `Upgrade every node to Rookery 0.13 or later, then run ${suggested`rookery features upgrade ${feature}`}`
       : 'This cluster has no such feature: only Rookery has it, from 0.13 on'
-    super(`Unique and tracked jobs, and the pause and limits of a group, need ${feature} ${level}. ${remedy}`, {
-      cause,
-    })
+    super(`Unique and tracked jobs, and the pause and limits of a group, need ${feature} ${level}. ${remedy}`)
   }
 }
 
@@ -25,10 +23,4 @@ export async function hasJobIds(cluster: Cluster): Promise<boolean> {
   const { finalized, supported } = await cluster.retrying(async () => await featuresOf(await cluster.any()))
   if ((supported.get(feature) ?? 0) < level) throw new JobIdsOffError(supported.has(feature))
   return (finalized.get(feature) ?? 0) >= level
-}
-
-/** A broker of 0.13 at level 1 names the level. */
-export function withLevelFault(error: unknown): unknown {
-  const isOff = error instanceof RequestRefusedError && error.message.includes(`need ${feature} ${level}`)
-  return isOff ? new JobIdsOffError(true, error) : error
 }

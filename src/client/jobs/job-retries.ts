@@ -2,10 +2,10 @@ import { forEachBounded, partitionName, RookeryError, suggested, UsageError } fr
 import {
   type DiscardResult,
   jobHeaders,
-  parseJobTerms,
   parseRetryMark,
   type RetryMark,
   type RetryResult,
+  scheduleSuffix,
 } from '../../foundation/jobs/index.ts'
 import { ErrorCode, filterHeaders, withHeaders } from '../../foundation/protocol/index.ts'
 import type { Cluster, FetchedRecord, RequestRefusedError } from '../engine/index.ts'
@@ -13,6 +13,7 @@ import {
   deadLetterPrefix,
   fetchCommitted,
   fetchShareOffsets,
+  isMissingApi,
   isPermissionFault,
   isShareGroup,
   latest,
@@ -25,7 +26,7 @@ import {
 import { type FailedJob, withLetters } from './failed-jobs.ts'
 import type { FailedJobRef } from './failed-list.ts'
 import { unlistJobs } from './job-claims.ts'
-import { reviveJobs, type TermsJob, undoRevival } from './job-revival.ts'
+import { releaseJob, reviveJob, termsJobOf, undoRevival } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
 import { headerOf, recordsAt } from './queue-records.ts'
 
@@ -61,14 +62,17 @@ export async function retryJobs(
       }
     }
     const records = new KeptRecords(cluster, topic, { creates: false })
-    const termsJobs = isQueue ? [...contents].flatMap(([job, content]) => termsJobOf(job, content) ?? []) : []
-    const revivals = termsJobs.length === 0 ? undefined : await reviveJobs(records, termsJobs)
-    const add = async ([job, content]: [FailedJob, FetchedRecord]) => {
-      const revival = revivals?.get(job)
+    const termsOf = (content: FetchedRecord) => (isQueue ? termsJobOf(content, topic, groupId) : undefined)
+    // All are revived before the first is sent, so that they keep their order.
+    const revivals = await Promise.all(
+      Array.from(contents.values(), termsOf).map((job) => job && reviveJob(records, job)),
+    )
+    const add = async ([job, content]: [FailedJob, FetchedRecord], index: number) => {
+      const revival = revivals[index]
       if (revival instanceof RookeryError) return void errors.set(job, revival)
       await send(topic, retryRecordOf(job, content, revival)).catch(async (error: unknown) => {
         errors.set(job, error)
-        if (revival !== undefined) await undoRevival(records, termsJobOf(job, content)!, revival)
+        if (revival !== undefined) await undoRevival(records, job, { ...termsOf(content)!, queuedAtMs: revival })
       })
     }
     await Promise.all([...contents].map(add))
@@ -95,14 +99,47 @@ export async function retryJobs(
   return { retried: names, failures }
 }
 
-/** Takes failed jobs off the list without running them. Their letters stay until they expire. */
+/**
+ * Takes failed jobs off the list without running them. Their letters stay until they expire. It frees a hold that an interrupted
+ * retry has left, and with `freesIds` any other hold of these jobs too.
+ */
 export async function discardJobs(
   cluster: Cluster,
   groupId: string,
   jobs: readonly FailedJobRef[],
+  { freesIds = false } = {},
 ): Promise<DiscardResult> {
-  const { names, failures } = await unlistJobs(cluster, groupId, jobs, async () => [], 'are still listed as failed')
-  return { discarded: names, failures }
+  const topics = [...new Set(jobs.map(({ topic }) => topic))]
+  const names = topics.map((topic) => topic + scheduleSuffix)
+  const metadata = await cluster.retrying(() => cluster.refresh(names))
+  const hasSchedule = (topic: string) =>
+    metadata.topics.some(
+      ({ name, errorCode }) => name === topic + scheduleSuffix && errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    )
+  const stores = new Map(
+    topics.filter(hasSchedule).map((topic) => [topic, new KeptRecords(cluster, topic, { creates: false })]),
+  )
+  const release = async ({ letter, topic }: FailedJob) => {
+    const job = termsJobOf(letter, topic, groupId)
+    if (job === undefined) return undefined
+    // Without `until`, a job holds its id beyond its failure. Only the hold of a retry is newer than the job.
+    const seenMs = freesIds || job.terms.unique?.until ? -1 : job.queuedAtMs || letter.timestamp
+    return await releaseJob(stores.get(topic)!, job, { seenMs }).then(
+      () => undefined,
+      // Nearly all jobs have nothing to free, so a discard needs no more than the dead-letter topic.
+      (error: unknown) => (!freesIds && (isPermissionFault(error) || isMissingApi(error)) ? undefined : error),
+    )
+  }
+  const discard = async (refs: readonly FailedJobRef[]) => {
+    const step = await withLetters(
+      cluster,
+      refs.filter(({ topic }) => stores.has(topic)),
+    )
+    const errors = new Map(await Promise.all(step.map(async (job) => [job.name, await release(job)] as const)))
+    return refs.map(({ name }) => errors.get(name))
+  }
+  const result = await unlistJobs(cluster, groupId, jobs, discard, 'are still listed as failed')
+  return { discarded: result.names, failures: result.failures }
 }
 
 /** A job that once fitted its topic may not fit again: it gains the mark of the retry, and its producer may have compressed it. */
@@ -123,14 +160,6 @@ function senderOf(cluster: Cluster) {
     const problem = `With the header of a retry, it is too large for its topic even when compressed: ${cause!.message}`
     throw new UsageError(`${problem}. Raise the limit with \`${command}\`, and retry it again`, { cause })
   }
-}
-
-/** Undefined unless the job is unique, or tracked for its group. */
-function termsJobOf(job: FailedJob, content: FetchedRecord): TermsJob | undefined {
-  const [id, terms] = [headerOf(content, jobHeaders.id), parseJobTerms(headerOf(content, jobHeaders.terms) ?? '')]
-  if (id === undefined || terms?.topic !== job.topic) return undefined
-  const track = terms.track?.group === job.groupId ? terms.track : undefined
-  return track || terms.unique ? { job, id, terms: { ...terms, track } } : undefined
 }
 
 /** A worker's letter is a whole copy. The broker's lacks the job's headers, and perhaps its key and value. */

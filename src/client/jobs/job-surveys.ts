@@ -13,11 +13,15 @@ export interface JobProgress {
   readonly longestLockMs: number
 }
 
+type ListedJob = JobSurvey['listed'][number] & { readonly error?: unknown }
+
 export interface LeaderAnswer extends TopicPartition {
   /** Null if the broker does not tell it, as Kafka doesn't. */
   readonly acquired: number | null
   /** Null also if the user may not read the topic, or the group has not read the partition. */
-  readonly jobs: JobSurvey | null
+  readonly jobs: (Omit<JobSurvey, 'listed'> & { readonly listed: readonly ListedJob[] }) | null
+  /** The counts that may include cancelled jobs. */
+  readonly mayHaveCancelled?: readonly ('waiting' | 'scheduled')[]
   /** Null on Kafka. */
   readonly progress: JobProgress | null
 }
@@ -28,12 +32,13 @@ export async function askLeaders(
   groupId: string,
   partitions: readonly TopicPartition[],
   maxListedJobs: number,
+  isUnread = false,
 ): Promise<LeaderAnswer[]> {
   const answers: LeaderAnswer[] = []
   for (const [leaderId, led] of await groupByLeader(cluster, partitions)) {
     const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]
     const leader = await cluster.whileListed(leaderId)
-    const request = { groups: [{ groupId, topics }], asksLeader: true, maxListedJobs }
+    const request = { groups: [{ groupId, topics }], asksLeader: true, maxListedJobs, isUnread }
     const answered = (await leader.call(apis.DescribeShareGroupOffsets, request)).groups[0]?.topics[0]?.partitions ?? []
     for (const { topic, partition } of led) {
       const answer = answered.find((each) => each.partitionIndex === partition)
@@ -61,7 +66,7 @@ export function listedJobs(answers: readonly LeaderAnswer[], state: string, targ
   return answers.flatMap(({ jobs, topic, partition }) =>
     (jobs?.listed ?? [])
       .filter((job) => job.state === state)
-      .map(({ offset, id, timestamp, attempts, repeat, zone, valueStart, runningMs }) => ({
+      .map(({ offset, id, timestamp, attempts, repeat, zone, valueStart, runningMs, isDue, error }) => ({
         name: `${partitionName(topic, partition)}@${offset}`,
         topic: target,
         id,
@@ -71,6 +76,8 @@ export function listedJobs(answers: readonly LeaderAnswer[], state: string, targ
         zone,
         preview: previewOf({ value: valueStart }),
         ...(runningMs >= 0 && { runningMs }),
+        ...(isDue && { isDue }),
+        ...(typeof error === 'string' && { error }),
       })),
   )
 }

@@ -7,20 +7,40 @@ export interface PageRange {
   readonly after?: string | undefined
 }
 
-/** The first `limit` items behind `after`. It holds only two pages at a time. */
-export function pageOf<T>(items: Iterable<T>, keyOf: (item: T) => SortKey, { limit, after }: PageRange) {
-  const start = after?.split(':').map(Number) as SortKey | undefined
-  const compare = (left: SortKey, right: SortKey) => left[0] - right[0] || left[1] - right[1] || left[2] - right[2]
-  const first: { item: T; key: SortKey }[] = []
-  const trim = () => first.sort((left, right) => compare(left.key, right.key)).splice(limit + 1)
-  for (const item of items) {
-    const key = keyOf(item)
-    if (start !== undefined && compare(key, start) <= 0) continue
-    if (first.push({ item, key }) > 2 * limit + 1) trim()
+/** Collects the first `limit` items behind `after`. It holds only two pages at a time. */
+export class Pager<T> {
+  readonly #limit: number
+  readonly #start: SortKey | undefined
+  readonly #first: { item: T; key: SortKey }[] = []
+  /** No item behind this key is wanted any more. */
+  #last: SortKey | undefined
+
+  constructor({ limit, after }: PageRange) {
+    this.#limit = limit
+    this.#start = after?.split(':').map(Number) as SortKey | undefined
   }
-  trim()
-  return {
-    page: first.slice(0, limit).map(({ item }) => item),
-    next: first.length > limit ? first[limit - 1]!.key.join(':') : undefined,
+
+  wants(timeMs: number, partition: number, offset: number): boolean {
+    if (this.#last !== undefined && compare(this.#last, timeMs, partition, offset) < 0) return false
+    return this.#start === undefined || compare(this.#start, timeMs, partition, offset) < 0
   }
+
+  add(item: T, key: SortKey): void {
+    if (this.wants(...key) && this.#first.push({ item, key }) > 2 * this.#limit + 1) this.#trim()
+  }
+
+  end(): { readonly page: T[]; readonly next: string | undefined } {
+    this.#trim()
+    const page = this.#first.slice(0, this.#limit)
+    return { page: page.map(({ item }) => item), next: this.#last && page.at(-1)!.key.join(':') }
+  }
+
+  #trim(): void {
+    this.#first.sort((left, right) => compare(left.key, ...right.key)).splice(this.#limit + 1)
+    this.#last = this.#first[this.#limit]?.key
+  }
+}
+
+function compare(key: SortKey, timeMs: number, partition: number, offset: number): number {
+  return key[0] - timeMs || key[1] - partition || key[2] - offset
 }

@@ -3,19 +3,25 @@ import { jobHeaders } from '../../foundation/jobs/index.ts'
 import { backoffLimits, backoffMs } from '../engine/index.ts'
 import type { Job, RetryOptions } from './types.ts'
 
-/** The default waits add up to 3 s at most, whatever the delivery limit. A test's `waitForQueue` gives up after 4 s. */
-const defaultWaitCount = 4
+const minDefaultMaxMs = 60_000
+/** By default a wait may grow to this many times the first. */
+const defaultGrowth = 300
 
 /** The wait after a failed attempt. `random` is from 0 to 1. */
-export function jobBackoffMs({ backoff, attempts }: RetryOptions, attempt: number, random: number): number {
-  if (backoff === undefined && attempts === undefined && attempt > defaultWaitCount) return 0
-  return backoffMs(backoff ?? {}, attempt, random)
+export function jobBackoffMs({ backoff = {} }: RetryOptions, attempt: number, random: number): number {
+  return backoffMs(limitsOf(backoff), attempt, random)
 }
 
 /** The value of the header for a job's own backoff: `initialMs,maxMs`. */
 export function backoffText(backoff: NonNullable<RetryOptions['backoff']>): string {
-  const { initialMs, maxMs } = backoffLimits(backoff)
+  const { initialMs, maxMs } = limitsOf(backoff)
   return `${initialMs},${maxMs}`
+}
+
+function limitsOf(backoff: NonNullable<RetryOptions['backoff']>) {
+  const limits = backoffLimits(backoff)
+  if (backoff === false || backoff.maxMs !== undefined) return limits
+  return { ...limits, maxMs: Math.min(maxTimerMs, Math.max(minDefaultMaxMs, defaultGrowth * limits.initialMs)) }
 }
 
 /** A job's own options, or else the worker's. `onInvalid` gets each header that another producer has got wrong. */

@@ -19,9 +19,10 @@
  *
  *   types.ts               the public types
  *   queue.ts               `openQueue`: sends jobs to their topic, or to its schedule topic
+ *   queue-topic.ts         creates a queue's topic, and checks its partitions
  *   job-record.ts          turns the arguments of `add` into a record
  *   job-ids.ts             `get`, `wait`, `cancel` and `forget`
- *   job-lists.ts           `counts`, `list`, `find`, `retry`, `discard` and `runNow`
+ *   job-lists.ts           `counts`, `list`, `find`, `retry`, `discard`, `clear` and `runNow`
  *   worker.ts              `work`: starts, runs handlers and stops
  *   group-progress.ts      the lag in the worker's `status`
  *   job.ts                 a delivery as the handler sees it
@@ -51,6 +52,8 @@ export { openQueue } from './queue.ts'
 export type {
   AddedJob,
   AddOptions,
+  ClearOptions,
+  ClearResult,
   DiscardResult,
   FoundJobs,
   Job,

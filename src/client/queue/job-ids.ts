@@ -64,7 +64,8 @@ export class JobIds {
     try {
       return await this.cancel(id)
     } catch (error) {
-      if (!(error instanceof RequestRefusedError || error instanceof JobIdsOffError)) throw error
+      const isRefused = error instanceof RequestRefusedError && !error.retriable
+      if (!isRefused && !(error instanceof JobIdsOffError)) throw error
       await remove()
       return 'unknown'
     }

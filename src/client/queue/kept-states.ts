@@ -171,8 +171,9 @@ export class KeptState {
 
   /** Settles a job that was cancelled. `attempt` is the last that has begun. */
   async endCancelled(attempt = this.#running.job.attempt): Promise<void> {
-    // The caller of `cancel` frees the id too, but may have died first.
-    await this.#storePause({ state: 'waiting', attempt }, this.#freeing('cancelled'))
+    // A client of 0.14 frees the id in a second step, and may have died first. The cancellation now needs only the life of
+    // the state: the scheduler extends it for as long as the queue has the record.
+    await this.#storePause({ state: 'waiting', attempt }, [...this.#freeing('cancelled'), ...this.#state('cancel', {})])
     this.#delivery.settle('superseded')
   }
 

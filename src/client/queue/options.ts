@@ -9,13 +9,23 @@ import {
   retryProblems,
   unknownNames,
 } from '../engine/index.ts'
+import { type ClearedState, clearedStates } from '../jobs/index.ts'
 import { QueueError } from './errors.ts'
-import type { Limits, ListOptions, QueueOptions, TrackedQueueOptions, WaitOptions, WorkOptions } from './types.ts'
+import type {
+  ClearOptions,
+  Limits,
+  ListOptions,
+  QueueOptions,
+  TrackedQueueOptions,
+  WaitOptions,
+  WorkOptions,
+} from './types.ts'
 
 const optionNames = [
   'bootstrapServers',
   'topic',
   'createTopic',
+  'partitions',
   'group',
   'concurrency',
   'from',
@@ -34,6 +44,7 @@ const optionNames = [
 const queueNames = [
   'bootstrapServers',
   'topic',
+  'partitions',
   'tls',
   'sasl',
   'clientId',
@@ -51,6 +62,7 @@ export function checkOptions(options: WorkOptions, handler: unknown): void {
     ...connectProblems(options),
     ...topicProblems(topic),
     ...check('createTopic', createTopic, [undefined, true, false].includes(createTopic), 'true or false'),
+    ...integerProblems('partitions', options.partitions, 1, 2 ** 31 - 1),
     ...groupProblems('group', group),
     ...integerProblems('concurrency', concurrency, 1, maxConcurrency),
     ...check('from', from, [undefined, 'earliest', 'latest'].includes(from), "'earliest' or 'latest'"),
@@ -77,6 +89,7 @@ export function checkQueueOptions(options: QueueOptions & Partial<TrackedQueueOp
     ...unknownNames(options, queueNames, 'openQueue'),
     ...connectProblems(options),
     ...(typeof topic === 'string' ? topicProblems(topic) : check('topic', topic, false, 'a topic name')),
+    ...integerProblems('partitions', options.partitions, 1, 2 ** 31 - 1),
     ...(track === undefined ? [] : trackProblems(track)),
   ]
   if (problems.length > 0) throw invalid(problems)
@@ -114,6 +127,16 @@ export function checkListOptions(state: unknown, options: ListOptions): void {
     ...(group === undefined ? [] : groupProblems('group', group)),
     ...integerProblems('limit', limit, 1, jobListLimits.jobs),
     ...check('after', after, isCursor, 'the next of an earlier page'),
+  ]
+  if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkClearOptions(state: unknown, options: ClearOptions): void {
+  if (!isObject(options)) throw invalid(check('The options of clear', options, false, 'an object such as { group }'))
+  const problems = [
+    ...check('The state', state, clearedStates.includes(state as ClearedState), "'waiting', 'scheduled' or 'failed'"),
+    ...unknownNames(options, ['group'], 'clear'),
+    ...(options.group === undefined ? [] : groupProblems('group', options.group)),
   ]
   if (problems.length > 0) throw invalid(problems)
 }

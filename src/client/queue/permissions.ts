@@ -1,5 +1,5 @@
-import { type Acl, aclCodes, apis, ErrorCode, grantCommand } from '../../foundation/protocol/index.ts'
-import { type Cluster, isPermissionFault, RequestRefusedError } from '../engine/index.ts'
+import { type Acl, apis, ErrorCode, grantCommand } from '../../foundation/protocol/index.ts'
+import { allows, type Cluster, isPermissionFault, RequestRefusedError } from '../engine/index.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import type { WorkOptions } from './types.ts'
 
@@ -41,16 +41,4 @@ export async function requireOperation(
   if (denied === undefined) return
   const message = `This call needs ${operation.toUpperCase()} on it`
   throw new RequestRefusedError(`Topic ${denied.name}`, ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
-}
-
-/** A broker lists only the groups that the user may describe, unless that user may describe the cluster. */
-export async function seesAllGroups(cluster: Cluster): Promise<boolean> {
-  const request = { includeClusterAuthorizedOperations: true }
-  const answer = await cluster.retrying(async () => await (await cluster.any()).call(apis.DescribeCluster, request))
-  return allows(answer.clusterAuthorizedOperations, 'describe')
-}
-
-/** A broker that does not tell the operations sends a negative number. */
-function allows(operations: number, operation: Acl['operation']): boolean {
-  return operations < 0 || (operations & (1 << aclCodes.operation[operation])) !== 0
 }

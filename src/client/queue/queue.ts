@@ -2,14 +2,7 @@ import { tracingChannel } from 'node:diagnostics_channel'
 import { isObject, UsageError } from '../../foundation/base/index.ts'
 import { scheduleSuffix } from '../../foundation/jobs/index.ts'
 import { type ClientPlatform, createClientPlatform } from '../../foundation/platform/index.ts'
-import {
-  type Cluster,
-  checkNodeVersion,
-  ensureScheduleTopic,
-  knownOrCreated,
-  Producer,
-  type TopicMetadata,
-} from '../engine/index.ts'
+import { type Cluster, checkNodeVersion, ensureScheduleTopic, Producer, type TopicMetadata } from '../engine/index.ts'
 import { setGroupLimits, setGroupPaused } from '../jobs/index.ts'
 import { connect } from './connect.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
@@ -17,6 +10,7 @@ import { JobIds } from './job-ids.ts'
 import { JobLists } from './job-lists.ts'
 import { checkId, type JobRecord, jobRecordOf, withHeaders } from './job-record.ts'
 import {
+  checkClearOptions,
   checkGroup,
   checkJobNames,
   checkLimits,
@@ -26,6 +20,7 @@ import {
   durationMsOf,
   invalid,
 } from './options.ts'
+import { ensureQueueTopic, requirePartitions } from './queue-topic.ts'
 import { ScheduleWatch } from './schedule-watch.ts'
 import type { AddedJob, AddOptions, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
 
@@ -63,7 +58,7 @@ export async function openQueueOn(platform: ClientPlatform, options: QueueOption
 
 async function open(
   cluster: Cluster,
-  { topic, track: tracking }: QueueOptions & Partial<TrackedQueueOptions>,
+  { topic, partitions, track: tracking }: QueueOptions & Partial<TrackedQueueOptions>,
 ): Promise<Queue | TrackedQueue> {
   const { clock, random } = cluster.platform
   const track = tracking && { group: tracking.group, forMs: durationMsOf(tracking.for)! }
@@ -73,7 +68,7 @@ async function open(
   let hasScheduleTopic = false
   const findTopic = async (name: string) => {
     // A new cluster lacks the queue's topic too, and a delayed job would never reach it.
-    const target = (await knownOrCreated(cluster, topic)).topic
+    const target = await ensureQueueTopic(cluster, topic, partitions)
     if (name === topic) return target
     const scheduleTopic = await cluster.retrying(() => ensureScheduleTopic(cluster, topic))
     watch.confirm()
@@ -82,6 +77,7 @@ async function open(
   }
   const producer = new Producer(cluster, { findTopic, partitioner: inTurn(random.int(2 ** 16)) })
   await producer.open(topic)
+  if (partitions !== undefined) requirePartitions(await cluster.topic(topic), partitions)
   // A later job with the id keeps its place in `producer` until its cancellation has ended, so that needs another.
   const remover = new Producer(cluster, {
     // A cancellation is right even while the topic has lost its target.
@@ -219,6 +215,10 @@ async function open(
     async discard(jobs) {
       checkJobNames(jobs, 'discard')
       return await call(() => lists.discard(jobs))
+    },
+    async clear(state, options = {}) {
+      checkClearOptions(state, options)
+      return await call(() => Promise.allSettled([producer.idle()]).then(() => lists.clear(state, options.group)))
     },
     async runNow(id, group) {
       if (group !== undefined) checkGroup(group)

@@ -6,6 +6,8 @@ export type { DiscardResult, RetryResult }
 export interface QueueOptions extends ConnectOptions {
   /** It is created if it is missing and the broker creates topics automatically. */
   readonly topic: string
+  /** A missing topic is created with so many partitions, and another count is an error. Default: any count. */
+  readonly partitions?: number | undefined
 }
 
 export interface TrackedQueueOptions extends QueueOptions {
@@ -38,6 +40,11 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   retry(jobs: readonly JobName[]): Promise<RetryResult>
   /** Takes failed jobs off the list without running them. */
   discard(jobs: readonly JobName[]): Promise<DiscardResult>
+  /**
+   * Ends all jobs that are in this state at the call, and frees their ids. Running and repeated jobs stay. It rejects for
+   * `'waiting'` and `'scheduled'` if a second group reads the topic. An interrupted call can be repeated. Needs Rookery.
+   */
+  clear(state: 'waiting' | 'scheduled' | 'failed', options?: ClearOptions): Promise<ClearResult>
   /**
    * Ends the wait of a delayed job or of a retry, or runs a repeated job once more. Resolves with false if no such job has the id.
    * Rejects with the code `ID_HELD` if the job is unique and another one holds its id.
@@ -73,6 +80,16 @@ export interface ListOptions {
   readonly after?: string | undefined
 }
 
+export interface ClearOptions {
+  /** Needed if several share groups read the topic. */
+  readonly group?: string | undefined
+}
+
+export interface ClearResult {
+  /** The number of jobs that this call has ended. */
+  readonly cleared: number
+}
+
 export interface JobPage<Value = AnyJson> {
   readonly jobs: readonly ListedJob<Value>[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
@@ -85,6 +102,7 @@ export interface JobPage<Value = AnyJson> {
 export interface JobName {
   /** The position of its record, such as `emails-0@17`. */
   readonly name: string
+  /** Empty if no group has read the topic yet, and the call has named none. */
   readonly group: string
 }
 
@@ -99,8 +117,9 @@ export interface ListedJob<Value = AnyJson> extends JobName {
   /** The last attempt that has begun; 0 before the first. */
   readonly attempt: number
   readonly dueAt: Date | undefined
-  /** Only a failed job has these three. */
+  /** The last error of a failed job, or of a tracked one that waits for a retry. */
   readonly error?: string | undefined
+  /** Only a failed job has these two. */
   readonly stack?: string | undefined
   readonly failedAt?: Date | undefined
 }
@@ -147,6 +166,8 @@ export interface JobCounts {
   readonly scheduled: number | null
   /** Dead letters that were not retried or discarded. Null with `deadLetters: false`. */
   readonly failed: number | null
+  /** The counts that may be too high, as in a very large backlog or during a failover. Missing if all are exact. */
+  readonly upperBounds?: readonly ('waiting' | 'scheduled')[]
 }
 
 /** A job's own options replace the worker's. */
@@ -154,8 +175,8 @@ export interface RetryOptions {
   /** The job has failed after this many attempts. Default: the group's `share.delivery.count.limit`, which is 5. */
   readonly attempts?: number | undefined
   /**
-   * The wait after a failed attempt. It doubles each time, from `initialMs` (200) up to `maxMs` (60,000, or 300 times
-   * an `initialMs` above 30,000). Without this and `attempts` there are four waits of 3 s in all. `false` retries at once.
+   * The wait after a failed attempt. It doubles each time, from `initialMs` (200) up to `maxMs` (300 times `initialMs`,
+   * and at least 60,000). `false` retries at once.
    */
   readonly backoff?:
     | false
@@ -199,6 +220,8 @@ export interface WorkOptions extends ConnectOptions, RetryOptions {
   readonly topic: string | readonly string[]
   /** Creates a missing topic as `openQueue` does, for a worker that may start before its producers. Default: false. */
   readonly createTopic?: boolean | undefined
+  /** The partitions of each topic, as for `openQueue`: another count is an error. Default: any count. */
+  readonly partitions?: number | undefined
   /** The share group. Its workers divide the jobs among them. */
   readonly group: string
   /** The most jobs that run at a time. Default: 1. */

@@ -3,11 +3,13 @@
  *
  *   schedule-format.ts  the headers of a scheduled record, and the forms of its times
  *   job-terms.ts        the records that a schedule topic keeps for a job with an id
+ *   job-changes.ts      the changes of such a job that the topic's leader decides
  *   retry-mark.ts       the header of a record that is retried for one group
  *   job-status.ts       the states that a program sees
  *   state-batches.ts    the stored state of a share group's offsets; share-state.ts joins a snapshot with its updates
  */
 
+export { type ChangeKind, type ChangeOutcome, changeKinds, changeLimits, countingJob, isDue } from './job-changes.ts'
 export type { CancelOutcome, DiscardResult, JobStatus, RetryResult } from './job-status.ts'
 export {
   immediateKey,

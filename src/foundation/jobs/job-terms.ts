@@ -4,16 +4,16 @@
  * Such a job has its terms in a header, and goes through the schedule topic. Everything that is known about it later is in
  * kept records of that topic. One id may be used for many jobs, so each job also has a token of its own.
  *
- * | Kept record    | Writer        | Says                                                        |
- * |----------------|---------------|-------------------------------------------------------------|
- * | `hold:ID`      | the scheduler | this unique job holds the id                                |
- * | `free:TOKEN`   | a worker, or `cancel` | the job has given up its hold                       |
- * | `job:ID`       | the scheduler | this tracked job was the last with the id to reach the queue |
- * | `withdrawn:ID` | `cancel`      | a later job was cancelled before it reached the queue       |
- * | `run:TOKEN`    | a worker      | an attempt has begun, or has ended without ending the job   |
- * | `done:TOKEN`   | a worker      | the result                                                  |
- * | `failed:TOKEN` | a worker      | the error of the last attempt                               |
- * | `cancel:TOKEN` | `cancel`      | no further attempt may begin                                |
+ * | Kept record    | Writer     | Says                                                                     |
+ * |----------------|------------|--------------------------------------------------------------------------|
+ * | `hold:ID`      | the leader | this unique job holds the id                                             |
+ * | `free:TOKEN`   | a worker   | the job has given up its hold                                            |
+ * | `job:ID`       | the leader | this tracked job was the last to reach the queue, or be cancelled before |
+ * | `run:TOKEN`    | a worker   | an attempt has begun, or has ended without ending the job                |
+ * | `done:TOKEN`   | a worker   | the result                                                               |
+ * | `failed:TOKEN` | a worker   | the error of the last attempt                                            |
+ * | `cancel:TOKEN` | the leader | no further attempt may begin                                             |
+ * | `withdrawn:ID` | up to 0.14 | a later job was cancelled before it reached the queue                    |
  *
  * Each end has a key of its own, so a worker that has lost its lock cannot overwrite one. The records of a hold all expire at
  * the same instant, and so do those of a state. Otherwise a freed id could be held again, or a finished job read as running.
@@ -104,11 +104,11 @@ export function keptKey(name: string): Buffer {
  * The key of a unique job without a delay. Under its plain id it would replace a delayed job, and if it were then dropped as a
  * duplicate, both would be lost. So it waits beside that job, and replaces it only when it is delivered.
  */
-export function immediateKey(id: string): Buffer {
-  return keptKey(`now:${id}`)
+export function immediateKey(id: string | Buffer): Buffer {
+  return typeof id === 'string' ? keptKey(`now:${id}`) : Buffer.concat([immediatePrefix, id])
 }
 
-const immediatePrefix = immediateKey('')
+const immediatePrefix: Buffer = immediateKey('')
 
 /** The id of the job that is pending under a key. It is the key itself, unless that is an `immediateKey`. */
 export function jobIdOfKey(key: Buffer): Buffer {

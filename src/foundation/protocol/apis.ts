@@ -56,6 +56,7 @@ import {
   IncrementalAlterConfigsResponse,
 } from './messages/incremental-alter-configs.ts'
 import { InitProducerIdRequest, InitProducerIdResponse } from './messages/init-producer-id.ts'
+import { ChangeJobsRequest, ChangeJobsResponse, ClearJobsRequest, ClearJobsResponse } from './messages/job-changes.ts'
 import { JoinGroupRequest, JoinGroupResponse } from './messages/join-group.ts'
 import { LeaveGroupRequest, LeaveGroupResponse } from './messages/leave-group.ts'
 import { ListConfigResourcesRequest, ListConfigResourcesResponse } from './messages/list-config-resources.ts'
@@ -272,7 +273,7 @@ export const apis = {
   UnregisterController: api(94, 'UnregisterController', UnregisterControllerRequest, UnregisterControllerResponse),
 } as const
 
-/** The APIs that Kafka lacks. Brokers send Replicate and Relay, and Rookery's tools send the others. */
+/** The APIs that Kafka lacks. Brokers send Replicate and Relay, and Rookery's clients and tools send the others. */
 export const ownApis = {
   Replicate: api(ReplicateRequest.apiKey, 'Replicate', ReplicateRequest, ReplicateResponse),
   Relay: api(RelayRequest.apiKey, 'Relay', RelayRequest, RelayResponse),
@@ -284,6 +285,8 @@ export const ownApis = {
     DiscardStrayLogRequest,
     DiscardStrayLogResponse,
   ),
+  ChangeJobs: api(ChangeJobsRequest.apiKey, 'ChangeJobs', ChangeJobsRequest, ChangeJobsResponse),
+  ClearJobs: api(ClearJobsRequest.apiKey, 'ClearJobs', ClearJobsRequest, ClearJobsResponse),
 } as const
 
 const byKey = new Map<number, Api>(Object.values({ ...apis, ...ownApis }).map((each) => [each.key, each]))

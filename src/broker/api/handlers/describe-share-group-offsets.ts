@@ -44,11 +44,11 @@ export const describeShareGroupOffsets = defineApi({
   async handle(request, context) {
     const asked = distinct(request.groups, ({ groupId }) => groupId)
     const maxListed = Math.min(request.maxListedJobs, jobListLimits.jobs)
-    const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes }
+    const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes, isUnread: request.isUnread }
     const answer = (group: AskedGroup) =>
       request.asksLeader ? countLocks(group, context, budget) : describe(group, context)
     const foundJobs = request.jobLookups && (await lookUpJobs(request.jobLookups, context))
-    return { body: { groups: await inTurns(asked, context, answer), foundJobs } }
+    return { body: { groups: await inTurns(asked, context, answer), foundJobs, changesJobs: request.asksLeader } }
   },
   errorResponse: ({ groups }, errorCode) => ({
     groups: groups.map(({ groupId }) => ({ groupId, topics: [], ...errorFieldsOf(errorCode) })),
@@ -115,7 +115,8 @@ async function countLocks(
     }
     const count = async (partition: number) => {
       const counts = await services.share.countsOf({ groupId, topicId, partition })
-      const { acquired = 0, done = 0, failed = 0, longestLockMs = 0 } = counts ?? {}
+      // A broker that has not loaded the partition knows nothing of the locks that an earlier leader gave.
+      const { acquired = budget === undefined ? 0 : -1, done = 0, failed = 0, longestLockMs = 0 } = counts ?? {}
       return {
         partitionIndex: partition,
         startOffset: -1,

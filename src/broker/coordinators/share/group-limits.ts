@@ -46,6 +46,13 @@ export class GroupLimits {
     if (rate !== Number.POSITIVE_INFINITY) this.#tokens -= count
   }
 
+  /** Gives back the tokens of jobs that a worker has not run, such as cancelled ones. */
+  onPassedOver({ sharePartitionMaxRate: rate }: Limits, count: number): void {
+    if (rate === Number.POSITIVE_INFINITY) return
+    this.#tokens += count
+    this.#onToken()
+  }
+
   /** Call when the rate may have changed, and at the end. */
   cancelTimers(): void {
     for (const timer of this.#timers.splice(0)) timer.cancel()

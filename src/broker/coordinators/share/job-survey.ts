@@ -1,5 +1,5 @@
 import type { Offset } from '../../../foundation/base/index.ts'
-import { jobHeaders, jobListLimits } from '../../../foundation/jobs/index.ts'
+import { isForOtherGroup, jobHeaders, jobListLimits, parseJobTerms } from '../../../foundation/jobs/index.ts'
 import type { Offload, Pacer } from '../../../foundation/platform/index.ts'
 import {
   BatchView,
@@ -18,10 +18,13 @@ import type { SharePartition, UnfinishedRange } from './share-partition.ts'
 /** The limits of one request. A survey counts `bytes` down. */
 export interface SurveyBudget {
   readonly maxListed: number
+  /** The group has not read the partitions. */
+  readonly isUnread: boolean
   bytes: number
 }
 
 interface SurveyParts {
+  readonly groupId: string
   readonly replica: LedReplica
   readonly isCommittedOnly: boolean
   readonly offload: Offload
@@ -38,10 +41,10 @@ const names = { available: 'waiting', acquired: 'running', archiving: 'running',
 
 /**
  * Counts and lists the unfinished jobs of a share partition. An offset that was never delivered may hold a marker or an
- * aborted record, so those are read. The others are read only for the list.
+ * aborted record, or the retry of another group, so those are read. The others are read only for the list.
  */
-export async function surveyJobs(state: SharePartition, parts: SurveyParts): Promise<JobSurvey> {
-  const { replica, isCommittedOnly, budget, nowMs } = parts
+export async function surveyJobs(state: SharePartition, parts: SurveyParts): Promise<Omit<JobSurvey, 'awaitsClaims'>> {
+  const { groupId, replica, isCommittedOnly, budget, nowMs } = parts
   const { logStartOffset } = replica.log
   const endOffset = replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
   const tail = {
@@ -74,7 +77,10 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
       offset = end
       if (!holdsJobs || first >= end) continue
       counts[name] += Math.min(end - first, batch.recordCount)
-      for (const record of await reader.recordsOf(found, first, end, budget.maxListed - lists[name].length)) {
+      const { records, foreignCount } = await reader.recordsOf(found, first, end, budget.maxListed - lists[name].length)
+      counts[name] -= foreignCount
+      for (const record of records) {
+        const terms = parseJobTerms(headerOf(record, jobHeaders.terms) ?? '')
         lists[name].push({
           state: name,
           offset: record.offset,
@@ -85,13 +91,28 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
           zone: null,
           valueStart: Buffer.from(record.value?.subarray(0, jobListLimits.valueBytes) ?? []),
           runningMs: range.state === 'acquired' ? Math.floor(nowMs - range.acquiredMs) : -1,
+          token: terms?.topic === replica.topic && terms.track?.group === groupId ? terms.token : null,
+          isDue: false,
         })
       }
     }
     counts[name] += Math.max(0, rangeEnd - offset)
     if (isUnseen && offset < rangeEnd) isExact = false
   }
-  return { ...counts, isExact, endOffset, listed: Object.values(lists).flat(), kept: 0, dropped: 0 }
+  return {
+    ...counts,
+    isExact,
+    endOffset,
+    listed: Object.values(lists).flat(),
+    kept: 0,
+    dropped: 0,
+    due: 0,
+    lastCancelMs: -1,
+  }
+}
+
+function headerOf({ headers }: Pick<KafkaRecord, 'headers'>, name: string): string | undefined {
+  return lastHeader(headers, name)?.value?.toString()
 }
 
 interface ReadBatch {
@@ -99,6 +120,8 @@ interface ReadBatch {
   readonly holdsJobs: boolean
   /** Set when the batch is first listed. It rests on the first record that no call has taken. Null behind the last one. */
   cursor?: RecordCursor | null
+  /** False if no record of the batch is a retry. */
+  mayHaveRetries: boolean
 }
 
 /** Reads a log's local batches at ascending offsets, within the budget. */
@@ -127,28 +150,36 @@ class BatchReader {
     read.release()
     for (const { buffer, position } of batchesOf(chunks)) {
       const batch = new BatchView(buffer, position)
-      this.#batches.push({ batch, holdsJobs: !batch.isControl && !isAborted(batch) })
+      // A retry is never sent in a transaction.
+      const mayHaveRetries = !batch.isTransactional && (batch.codecId !== 0 || batch.bytes.includes(jobHeaders.retry))
+      this.#batches.push({ batch, holdsJobs: !batch.isControl && !isAborted(batch), mayHaveRetries })
     }
     return this.#batches.reverse().at(-1)
   }
 
   /**
-   * Up to `maxCount` records from `firstOffset` to below `endOffset`. Calls must ascend. The jobs of a batch that cannot be
-   * unpacked are counted, but not listed.
+   * Up to `maxCount` of the group's records from `firstOffset` to below `endOffset`, and the number of other groups' retries
+   * there. Calls must ascend. The jobs of a batch that cannot be unpacked are counted, but not listed.
    */
-  async recordsOf(read: ReadBatch, firstOffset: Offset, endOffset: Offset, maxCount: number): Promise<KafkaRecord[]> {
-    const { offload, budget, pace } = this.#parts
+  async recordsOf(read: ReadBatch, firstOffset: Offset, endOffset: Offset, maxCount: number) {
+    const { groupId, replica, offload, budget, pace } = this.#parts
     const records: KafkaRecord[] = []
+    let foreignCount = 0
+    const isWanted = () => records.length < maxCount || read.mayHaveRetries
     try {
-      if (read.cursor === undefined && maxCount > 0) {
+      if (read.cursor === undefined && isWanted()) {
         const recordBytes = await openRecordBytesOff(read.batch, maxUnpackedBytes, offload)
         budget.bytes -= recordBytes.length
+        read.mayHaveRetries &&= recordBytes.includes(jobHeaders.retry)
         read.cursor = new RecordCursor(read.batch, recordBytes)
         if (!read.cursor.next(false)) read.cursor = null
       }
-      for (let count = 1; read.cursor && read.cursor.offset < endOffset && records.length < maxCount; count++) {
+      for (let count = 1; read.cursor && read.cursor.offset < endOffset && isWanted(); count++) {
         const { offset, timestamp } = read.cursor
-        if (offset >= firstOffset) records.push({ offset, timestamp, ...read.cursor.content() })
+        const record = offset >= firstOffset ? { offset, timestamp, ...read.cursor.content() } : undefined
+        if (record && isForOtherGroup({ topic: replica.topic, header: (name) => headerOf(record, name) }, groupId))
+          foreignCount++
+        else if (record && records.length < maxCount) records.push(record)
         if (!read.cursor.next(false)) read.cursor = null
         if (count % recordsPerLook === 0 && pace.isSpent) await pace.nextTurn()
       }
@@ -156,6 +187,6 @@ class BatchReader {
       if (!isUnreadableBatch(error)) throw error
       read.cursor = null
     }
-    return records
+    return { records, foreignCount }
   }
 }

@@ -155,6 +155,7 @@ class DataThread {
       describeTieredReplicas: () => this.#tiering?.describeReplicas() ?? [],
       surveySchedule: async (...input) => await this.#parts?.schedules.survey(...input),
       lookUpJobs: async (...input) => await this.#parts?.schedules.lookUp(...input),
+      changeJobs: async (...input) => await this.#parts?.schedules.change(...input),
       measure: () => this.#measure(),
       reportLoad: () => this.#plane?.listeners.load.report(),
       takeLongestSyncMs: () => this.#base.scheduler.watch?.takeLongestMs() ?? 0,

@@ -249,6 +249,11 @@ export class DataThreads implements NodeThreads {
     return answers.find((answer) => answer !== undefined)
   }
 
+  readonly changeJobs: NodeThreads['changeJobs'] = async (...input) => {
+    const answers = await Promise.all(this.#others.map((other) => other.call('changeJobs', ...input)))
+    return answers.find((answer) => answer !== undefined)
+  }
+
   async whenOpened(): Promise<void> {
     await Promise.all(this.#others.map((other) => other.call('whenOpened')))
   }

@@ -49,6 +49,7 @@ export interface NodeThreads {
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
   readonly surveySchedule: ScheduleHost['survey']
   readonly lookUpJobs: ScheduleHost['lookUp']
+  readonly changeJobs: ScheduleHost['change']
   whenOpened(): Promise<void>
   releaseUnassigned(): Promise<void>
   reloadCertificates(): Promise<void>

@@ -57,6 +57,7 @@ export class SingleThread implements NodeThreads {
   readonly describeTieredReplicas = async () => []
   readonly surveySchedule = async () => undefined
   readonly lookUpJobs = async () => undefined
+  readonly changeJobs = async () => undefined
   readonly openDataPlanes = nothingToDo
   readonly whenOpened = nothingToDo
   readonly releaseUnassigned = nothingToDo

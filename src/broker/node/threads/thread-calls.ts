@@ -112,6 +112,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 're
   describeTieredReplicas(): readonly TieredReplicaInfo[]
   readonly surveySchedule: ScheduleHost['survey']
   readonly lookUpJobs: ScheduleHost['lookUp']
+  readonly changeJobs: ScheduleHost['change']
   measure(): MetricValues
   reportLoad(): LoopReport | undefined
   /** See `SyncWatch`. The response also shows that the thread doesn't hang. */

@@ -1,4 +1,5 @@
 import type { Uuid } from '../../../foundation/base/index.ts'
+import { pause } from '../../../foundation/platform/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import { Alarm } from '../alarm.ts'
 import type { Cluster } from '../cluster.ts'
@@ -62,8 +63,18 @@ export class ShareMember {
     return this.#options.platform.clock.monotonic() - this.#dueAtMs >= maxSilenceMs
   }
 
+  /** Waits for a place in a full group, where members that have died count until their sessions end. */
   async join(): Promise<void> {
-    await this.#options.cluster.retrying(() => this.#heartbeat())
+    const { cluster } = this.#options
+    for (const outage = new Outage(this.#options); ;) {
+      try {
+        await cluster.retrying(() => this.#heartbeat())
+        return outage.clear()
+      } catch (error) {
+        if (!(error instanceof RequestRefusedError) || error.errorCode !== ErrorCode.GROUP_MAX_SIZE_REACHED) throw error
+        await pause(cluster.platform.timers, outage.failed(error), { keepsAlive: true })
+      }
+    }
   }
 
   /** Sends heartbeats until `leave`. Throws a failure that is not retried. */

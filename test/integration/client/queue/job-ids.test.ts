@@ -115,7 +115,7 @@ describe('a unique job', () => {
     ])
     await broker.clock.advance(1)
     await command('configs alter topic jobs.scheduled --delete schedule.paused')
-    await until(async () => (await queue.counts()).scheduled === 0, 'both jobs are delivered or dropped')
+    await until(async () => (await queue.counts()).waiting === 1, 'both jobs are delivered or dropped')
     expect(await queued()).toEqual([1])
   })
 
@@ -364,6 +364,24 @@ describe('a tracked job', () => {
     await queue.close()
     expect(await waits).toMatchObject([{ reason: 'The caller has left' }, { reason: { code: 'QUEUE_CLOSED' } }])
   })
+})
+
+test('topics delete-records refuses the unfinished jobs of a queue, and queues clear previews and ends them', async () => {
+  const { open, work, queued, command } = await setUp()
+  const queue = await open()
+  await (await work(undefined, { from: 'latest' })).stop()
+  await queue.addMany(['a', 'b'].map((id) => ({ value: id, id, unique: aDay })))
+  await queued()
+  expect(await command('topics delete-records jobs --before latest --execute')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('rookery queues clear workers waiting'),
+  })
+  expect((await command('queues clear workers waiting')).stdout).toBe('Would clear 2 waiting jobs of jobs\n')
+  expect((await command('queues clear workers waiting --execute')).stdout).toBe('Cleared 2 waiting jobs of jobs\n')
+  expect(await command('topics delete-records jobs --before latest --execute')).toMatchObject({ code: 0 })
+  await queue.add('again', { id: 'a', unique: aDay })
+  expect(await queued()).toEqual(['again'])
+  expect(await command('topics delete-records jobs --before latest --force --execute')).toMatchObject({ code: 0 })
 })
 
 describe('a group', () => {

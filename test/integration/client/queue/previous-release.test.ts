@@ -46,13 +46,20 @@ test.for([
   const { jobs } = await queue.list('failed')
   expect(jobs.map(({ error }) => error).sort()).toEqual(['Down in new', 'Down in old'])
 
-  expect((await queue.retry(jobs)).failures).toEqual([])
+  // A leader of 0.14 decides no change, so there an application of 0.14 makes them.
+  const isOld = start === startOldBroker
+  if (isOld)
+    expect((await queue.retry(jobs)).failures).toMatchObject(
+      jobs.map(() => ({ error: expect.stringContaining('upgrade them') })),
+    )
+  expect((await (isOld ? oldQueue : queue).retry(jobs)).failures).toEqual([])
   expect([await queue.wait('a', inTime), await oldQueue.wait('b', inTime)]).toEqual(['a', 'b'])
   expect([runs.length, (await queue.counts()).failed, (await oldQueue.counts()).failed]).toEqual([4, 0, 0])
 
   await queue.add('c', { id: 'c', delay: '1d' })
   expect((await queue.list('scheduled')).jobs).toMatchObject([{ id: 'c' }])
   expect((await queue.find('c')).jobs).toMatchObject([{ state: 'scheduled' }])
-  const running = queue.runNow('c')
-  await (start === startOldBroker ? expect(running).rejects.toThrow('Upgrade it') : expect(running).resolves.toBe(true))
+  if (isOld) return await expect(queue.cancel('c')).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  expect([await queue.cancel('c'), await oldQueue.get('c')]).toEqual(['cancelled', { state: 'cancelled', attempt: 0 }])
+  await expect(oldQueue.wait('c')).rejects.toMatchObject({ code: 'JOB_CANCELLED' })
 })

@@ -6,6 +6,7 @@ import {
   alterTopicSettings,
   deleteGroup,
 } from '../../../../src/client/engine/index.ts'
+import { workOn } from '../../../../src/client/queue/worker.ts'
 import { sleep } from '../../simulator/node/world.ts'
 import { setUp } from './stage.ts'
 
@@ -129,4 +130,15 @@ test('new jobs run if the log is cut after a reset of the group', async () => {
   await start(() => undefined)
   await simulation.runFor(20_000)
   expect(calls).toHaveLength(18)
+})
+
+test('a worker waits for a place in a full group, and says why', async () => {
+  const { simulation, platform, target, errors, start } = await setUp(0, { settings: ['group.share.max.size=1'] })
+  const first = await start(() => undefined)
+  const options = { ...target, group: 'workers', timeoutMs: 5000, onError: (error: unknown) => errors.push(error) }
+  const second = workOn(platform, options, () => undefined)
+  await simulation.runFor(20_000)
+  expect(errors).toMatchObject([{ code: 'GROUP_MAX_SIZE_REACHED' }])
+  await simulation.run(first.stop())
+  expect((await simulation.run(second)).status().state).not.toBe('stopped')
 })

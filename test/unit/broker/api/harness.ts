@@ -684,6 +684,7 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     topicsInSession: () => [],
     countsOf: async () => undefined,
     survey: async () => undefined,
+    clear: async () => unavailable,
     nowMs: 0,
     allStarts: async () => [],
     shardStarts: async () => [],

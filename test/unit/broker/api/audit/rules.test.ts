@@ -11,6 +11,7 @@ const exempt = {
   'the traffic of producers and consumers': [
     ...['Produce', 'AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn'],
     ...['JoinGroup', 'SyncGroup', 'Heartbeat', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat', 'ShareAcknowledge'],
+    ...['ChangeJobs', 'ClearJobs'],
     ...['SaslHandshake', 'SaslAuthenticate', 'FindCoordinator', 'ApiVersions', 'OffsetForLeaderEpoch'],
   ],
   'the traffic of brokers': [

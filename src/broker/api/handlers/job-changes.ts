@@ -1,0 +1,123 @@
+/**
+ * ChangeJobs and ClearJobs, 0: Rookery's own APIs behind `cancel`, `forget`, `runNow`, `retry` and `clear` of a queue.
+ * ApiVersions does not list them, so a client learns of them from DescribeShareGroupOffsets.
+ *
+ * ChangeJobs goes to the leader of a schedule topic. It is checked as a Produce request is, and needs Read too, because its
+ * outcomes tell the states of jobs. ClearJobs goes to the leader of the queue's partition, and needs what an acknowledgement needs.
+ */
+import {
+  type ChangeKind,
+  changeKinds,
+  changeLimits,
+  maxJobIdBytes,
+  parseJobTerms,
+} from '../../../foundation/jobs/index.ts'
+import {
+  type ChangeJobsRequest,
+  type ClearJobsRequest,
+  ErrorCode,
+  ownApis,
+} from '../../../foundation/protocol/index.ts'
+import { schedulesPastDeny } from '../access/indirect-writes.ts'
+import { defineApi } from '../api.ts'
+import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { leadershipOf } from '../groups/job-lookups.ts'
+import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
+import { heapClientOf } from '../limits/heap-client.ts'
+import { charge, quotaOf } from '../quotas/throttling.ts'
+
+const versions = { min: 0, max: 0 }
+/** Limits the work of one ClearJobs request. A leader's own lists are shorter. */
+const maxClearedOffsets = 10_000
+
+const changeJobs = defineApi({
+  api: ownApis.ChangeJobs,
+  versions,
+  access: { byHandler: 'read and write on the schedule topic' },
+  overlaps: true,
+  async handle(request, context) {
+    const { topicName: topic, partition, changes } = request
+    const { permissions, services } = context
+    const isAllowed = (['read', 'write'] as const).every((each) => permissions.authorize(each, 'topic', topic))
+    if (!isAllowed || schedulesPastDeny(topic, context)) {
+      const message = 'Changing a job needs the permissions Read and Write on this topic'
+      return { body: unchanged(ErrorCode.TOPIC_AUTHORIZATION_FAILED, message) }
+    }
+    const fault = changesFaultOf(changes)
+    if (fault !== undefined) return { body: unchanged(ErrorCode.INVALID_REQUEST, fault) }
+    const led = leadershipOf(
+      topic,
+      partition,
+      changes.some(({ id }) => id !== null),
+      services,
+    )
+    if (!led.ok) return { body: unchanged(led.errorCode, led.errorMessage) }
+    // An outcome without a write is true only if no other leader has taken over.
+    const [answer, isLeader] = await Promise.all([
+      led.schedules.change(request, led.leaderEpoch, heapClientOf(context)),
+      led.schedules.proveLeadership({ topic, partition }, led.leaderEpoch),
+    ])
+    const quota = quotaOf('produce', context)
+    if (quota !== undefined) charge(quota, Math.max(context.requestBytes, answer?.writtenBytes ?? 0), context)
+    if (answer === undefined || !isLeader) return { body: unchanged(ErrorCode.NOT_LEADER_OR_FOLLOWER) }
+    const { refusal, results } = answer
+    return {
+      body: refusal ? unchanged(errorCodeOf(refusal.reason), refusal.message) : { errorCode: ErrorCode.NONE, results },
+    }
+  },
+  errorResponse: (_request, errorCode) => unchanged(errorCode),
+})
+
+const clearJobs = defineApi({
+  api: ownApis.ClearJobs,
+  versions,
+  access: { group: 'read', byHandler: 'read on the topic, which the request names by its id' },
+  overlaps: true,
+  async handle(request, context) {
+    const { permissions, services } = context
+    const off = shareFeatureFault(context)
+    if (off !== undefined) return { body: uncleared(ErrorCode.UNSUPPORTED_VERSION, off) }
+    const topic = services.coordination.image.topics.byId(request.topicId)
+    if (topic === undefined) return { body: uncleared(ErrorCode.UNKNOWN_TOPIC_ID) }
+    if (!permissions.authorize('read', 'topic', topic.name))
+      return { body: uncleared(ErrorCode.TOPIC_AUTHORIZATION_FAILED) }
+    const fault = rangesFaultOf(request)
+    if (fault !== undefined) return { body: uncleared(ErrorCode.INVALID_REQUEST, fault) }
+    const result = await services.share.clear(request)
+    return { body: { endedOffsets: [], nextRanges: [], ...(result.ok && result), ...resultFieldsOf(result) } }
+  },
+  errorResponse: (_request, errorCode) => uncleared(errorCode),
+})
+
+export const jobChangeApis = [changeJobs, clearJobs]
+
+function changesFaultOf(changes: ChangeJobsRequest['changes']): string | undefined {
+  const { changes: maxChanges, jobsPerChange } = changeLimits
+  if (changes.length > maxChanges || changes.some(({ jobs }) => jobs.length > jobsPerChange))
+    return `A request may have at most ${maxChanges} changes with ${jobsPerChange} jobs each`
+  for (const { kind, id, jobs, terms } of changes) {
+    if (!changeKinds.includes(kind as ChangeKind)) return `A change must be one of ${changeKinds.join(', ')}`
+    if ([id, ...jobs.map(({ token }) => token)].some((text) => Buffer.byteLength(text ?? '') > maxJobIdBytes))
+      return `An id or a token may have at most ${maxJobIdBytes} bytes`
+    if (kind === 'revive' && (parseJobTerms(terms ?? '')?.token ?? '') !== jobs[0]?.token)
+      return 'The change revive needs the terms of its job'
+  }
+  return undefined
+}
+
+function rangesFaultOf({ ranges, jobOffsets }: ClearJobsRequest): string | undefined {
+  const isAscending = ranges.every(
+    ({ firstOffset, lastOffset }, index) =>
+      firstOffset > (ranges[index - 1]?.lastOffset ?? -1) && lastOffset >= firstOffset,
+  )
+  if (isAscending && Math.max(ranges.length, jobOffsets.length) <= maxClearedOffsets) return undefined
+  return `A request may have at most ${maxClearedOffsets} jobs and ranges, which must ascend without overlaps`
+}
+
+function unchanged(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode)) {
+  return { errorCode, errorMessage, results: [] }
+}
+
+function uncleared(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode)) {
+  return { errorCode, errorMessage, endedOffsets: [], nextRanges: [] }
+}

@@ -1,0 +1,224 @@
+/**
+ * Carries out the changes that clients ask for, such as the cancellation of a job.
+ *
+ * Say that a job is cancelled at the moment at which it is due. The change and the delivery both append only in a turn in which
+ * the log has no unread record of the job's id. So whichever comes second sees what the first has done.
+ *
+ * A change whose id has such a record, as in an open transaction, is parked, and the scheduler goes on. The response waits until
+ * the records are replicated.
+ */
+import { deferred, type Offset } from '../../foundation/base/index.ts'
+import type { TopicConfig } from '../../foundation/config/index.ts'
+import { changeLimits, jobIdOfKey } from '../../foundation/jobs/index.ts'
+import { type Timers, within } from '../../foundation/platform/index.ts'
+import { type ChangeJobsResponse, CorruptBatchError, type RecordInput } from '../../foundation/protocol/index.ts'
+import type { Refused } from '../../storage/log/index.ts'
+import type { Partition, ReplicaRefusal } from '../replication/index.ts'
+import { inBatches, sizeOf } from './batches.ts'
+import { fits } from './delivery.ts'
+import { type Change, type Decision, decide } from './id-changes.ts'
+import { type LocatedId, locateId } from './id-records.ts'
+import { idOf } from './id-table.ts'
+import { type LookupParts, maxParkMs, maxRequestBytes } from './lookups.ts'
+
+type Result = ChangeJobsResponse['results'][number]
+
+interface Refusal {
+  readonly reason: Refused['reason'] | ReplicaRefusal | 'not-enough-replicas'
+  readonly message?: string | undefined
+}
+
+/** The checks of a Produce request. */
+export type RecordCheck = (records: readonly RecordInput[]) => Promise<Refused | undefined>
+
+export interface ChangeAnswer {
+  /** With a refusal, some changes may still have taken effect. */
+  readonly refusal: Refusal | undefined
+  readonly results: readonly Result[]
+  readonly writtenBytes: number
+}
+
+interface Parked {
+  readonly changes: readonly Change[]
+  readonly check: RecordCheck
+  readonly results: Result[]
+  refusal: ChangeAnswer['refusal']
+  writtenBytes: number
+  /** The end of the records that it has appended. */
+  endOffset: Offset
+  readonly end: () => void
+}
+
+/** A decision that holds while none of `keys` has a later record. */
+interface Planned extends Decision {
+  readonly index: number
+  readonly keys: readonly Buffer[]
+}
+
+const undecided: Result = { isDecided: false, outcomes: [], offsets: [], heldUntilMs: -1, nowMs: -1, endOffset: -1 }
+
+export class ChangeRequests {
+  readonly #replica: Partition
+  readonly #timers: Timers
+  readonly #parked = new Set<Parked>()
+
+  constructor(replica: Partition, timers: Timers) {
+    this.#replica = replica
+    this.#timers = timers
+  }
+
+  get isEmpty(): boolean {
+    return this.#parked.size === 0
+  }
+
+  /** The caller must see to it that `carryOut` runs. */
+  async ask(changes: readonly Change[], check: RecordCheck): Promise<ChangeAnswer> {
+    const { leaderEpoch } = this.#replica
+    const ended = deferred<void>()
+    const results = changes.map(() => undecided)
+    const end = () => void (this.#parked.delete(parked) && ended.resolve())
+    const parked: Parked = { changes, check, results, refusal: undefined, writtenBytes: 0, endOffset: 0, end }
+    this.#parked.add(parked)
+    await within(this.#timers, maxParkMs, ended.promise)
+    end()
+    const { refusal, writtenBytes, endOffset } = parked
+    if (refusal !== undefined || writtenBytes === 0) return { refusal, results, writtenBytes }
+    // A later epoch may have other records at these offsets.
+    const waited = this.#replica.leads(leaderEpoch)
+      ? await this.#replica.waitCommitted(endOffset)
+      : 'not-leader-or-follower'
+    return { refusal: waited === 'reached' ? this.#writeRefusal : { reason: waited }, results, writtenBytes }
+  }
+
+  /** Decides what can be decided now. The indexes must not change meanwhile. */
+  async carryOut(parts: LookupParts, config: TopicConfig): Promise<void> {
+    for (const parked of [...this.#parked]) {
+      if (!this.#parked.has(parked)) continue
+      const planned = await this.#plan(parked, parts)
+      const refusal = await refusalOf(planned, parked.check, parts, config)
+      await parts.log.atLogEnd(() => {
+        if (!this.#parked.has(parked)) return
+        parked.refusal = refusal ?? (planned.some(({ records }) => records.length > 0) ? this.#writeRefusal : undefined)
+        if (parked.refusal === undefined) this.#append(parked, planned, parts, config)
+      })
+      if (parked.refusal !== undefined || parked.results.every(({ isDecided }) => isDecided)) parked.end()
+      if (parts.pace.isSpent) await parts.pace.nextTurn()
+    }
+  }
+
+  /** Ends the waits of all requests. */
+  close(): void {
+    for (const parked of this.#parked) parked.end()
+  }
+
+  get #writeRefusal(): Refusal | undefined {
+    const replica = this.#replica
+    return replica.checkWriter(-1) ?? (replica.hasEnoughInSync ? undefined : { reason: 'not-enough-replicas' })
+  }
+
+  /** Also answers the changes that need no id. */
+  async #plan({ changes, results }: Parked, parts: LookupParts): Promise<Planned[]> {
+    const { log, pending, pace } = parts
+    const nowMs = Math.floor(parts.nowMs)
+    const open = [...changes.keys()].filter((index) => !results[index]!.isDecided)
+    const list = open.find((index) => isList(changes[index]!))
+    if (list !== undefined && log.settledOffset >= changes[list]!.seenOffset) {
+      const { kind, seenOffset, seenMs } = changes[list]!
+      const offsets = pending.offsetsOf(kind === 'due', seenMs, seenOffset, changeLimits.changes)
+      results[list] = { ...this.#decided(parts), offsets }
+    }
+    const ids = await this.#idsOf(
+      open.filter((index) => !isList(changes[index]!)),
+      changes,
+      parts,
+    )
+    for (const [index, id] of ids) {
+      if (id === undefined)
+        results[index] = { ...this.#decided(parts), outcomes: changes[index]!.jobs.map(() => 'gone') }
+    }
+    const byId = Map.groupBy(ids.keys(), (index) => ids.get(index)?.toString('latin1'))
+    byId.delete(undefined)
+    const located: [LocatedId, number[]][] = []
+    let leftBytes = maxRequestBytes
+    for (const indexes of byId.values()) {
+      if (leftBytes <= 0) break
+      const tokens = indexes.flatMap((index) => changes[index]!.jobs.flatMap(({ token }) => token ?? []))
+      located.push([locateId(ids.get(indexes[0]!)!, tokens, parts), indexes])
+      for (const { sizeBytes } of located.at(-1)![0].wanted) leftBytes -= sizeBytes
+      if (pace.isSpent) await pace.nextTurn()
+    }
+    const contents = await log.recordsAt(
+      ascending(located.flatMap(([{ wanted }]) => wanted.map(({ offset }) => offset))),
+    )
+    return located.flatMap(([{ read }, indexes]) => {
+      const found = read(contents)
+      return indexes.flatMap((index) => {
+        const decision = found && decide(changes[index]!, found.records, nowMs)
+        return decision ? { ...decision, index, keys: found.keys } : []
+      })
+    })
+  }
+
+  /** By index. The id is undefined if the log has no record at the change's offset. A change that must wait has no entry. */
+  async #idsOf(indexes: readonly number[], changes: readonly Change[], parts: LookupParts) {
+    const ids = new Map<number, Buffer | undefined>()
+    const offsets = new Map<number, Offset>()
+    for (const index of indexes) {
+      const { id, jobs } = changes[index]!
+      const offset = jobs[0]?.offset ?? -1
+      if (id !== null) ids.set(index, Buffer.from(id))
+      else if (offset < 0 || offset >= this.#replica.log.logEndOffset) ids.set(index, undefined)
+      else if (offset < parts.log.settledOffset) offsets.set(index, offset)
+    }
+    // Only the keys are wanted, and the records may be large.
+    const keys = await parts.log.recordsAt(ascending(offsets.values()), { isKeyEnough: true })
+    for (const [index, offset] of offsets) {
+      const content = keys.get(offset)
+      if (content instanceof CorruptBatchError) continue
+      ids.set(index, content?.key ? jobIdOfKey(content.key) : undefined)
+    }
+    return ids
+  }
+
+  #append(parked: Parked, planned: readonly Planned[], parts: LookupParts, config: TopicConfig): void {
+    const { log } = parts
+    const settled = planned.filter(({ keys }) => !log.hasUnsettled || !keys.some((key) => log.isUnsettled(idOf(key))))
+    const groups = settled.map(({ records }) => records).filter((records) => records.length > 0)
+    const sizeOfAll = (records: readonly RecordInput[]) => records.reduce((sum, each) => sum + sizeOf(each), 0)
+    // It stays set if the append throws, since some batches may be in the log by then.
+    parked.refusal = { reason: 'storage-error' }
+    log.appendPlain(inBatches(groups, sizeOfAll, config.maxMessageBytes).map((batch) => batch.flat()))
+    parked.refusal = undefined
+    parked.writtenBytes += sizeOfAll(groups.flat())
+    parked.endOffset = this.#replica.log.logEndOffset
+    for (const { index, outcomes, heldUntilMs } of settled)
+      parked.results[index] = { ...this.#decided(parts), outcomes, heldUntilMs }
+  }
+
+  #decided({ nowMs }: LookupParts): Result {
+    return { ...undecided, isDecided: true, nowMs: Math.floor(nowMs), endOffset: this.#replica.log.logEndOffset }
+  }
+}
+
+function isList({ kind }: Change): boolean {
+  return kind === 'due' || kind === 'delayed'
+}
+
+function ascending(offsets: Iterable<Offset>): Float64Array {
+  return Float64Array.from(new Set(offsets)).sort()
+}
+
+async function refusalOf(
+  planned: readonly Planned[],
+  check: RecordCheck,
+  { pending }: LookupParts,
+  config: TopicConfig,
+) {
+  if (planned.some(({ records }) => records.length > 0 && !fits(records, config))) {
+    const message = `The records of a change are larger than max.message.bytes=${config.maxMessageBytes}`
+    return { reason: 'message-too-large', message } as const
+  }
+  // Removing a pending job makes more room than its state takes, so a full topic can still be cleared.
+  const removesPending = ({ key, value }: RecordInput) => value === null && pending.has(Buffer.from(key!))
+  return await check(planned.flatMap(({ records }) => (records[0] && removesPending(records[0]) ? [] : records)))
+}

@@ -1,0 +1,217 @@
+/**
+ * Decides the changes of one id: `foundation/jobs/job-changes.ts` lists them. Pure: it gets the id's records, and returns those to
+ * append. Several changes of one request may have the same id, so each also updates what the next one sees.
+ *
+ * A cancellation needs no lock. A worker writes `run` and then looks for `cancel`. Both records are in one log, so either the
+ * cancellation finds that the job runs, or the worker finds the cancellation.
+ */
+import { maxDelayMs, type Offset } from '../../foundation/base/index.ts'
+import {
+  type ChangeOutcome,
+  countingJob,
+  type JobTerms,
+  type KeptKind,
+  parseJobTerms,
+  type QueuedJob,
+  scheduleHeaders,
+} from '../../foundation/jobs/index.ts'
+import {
+  type ChangeJobsRequest,
+  type RecordContent,
+  type RecordInput,
+  withHeaders,
+  withoutHeaders,
+} from '../../foundation/protocol/index.ts'
+import { withdrawal } from './cancellations.ts'
+import { keptRecordOf, keptRecordsOf, keyOf } from './holds.ts'
+
+export type Change = ChangeJobsRequest['changes'][number]
+type NamedJob = Change['jobs'][number]
+
+export interface PendingJob {
+  readonly offset: Offset
+  /** -1 if the record has no valid time. */
+  readonly dueMs: number
+  readonly isOnItsWay: boolean
+  readonly isRepeated: boolean
+  readonly terms: JobTerms | undefined
+  readonly content: RecordContent
+}
+
+/** The record `hold:ID` or `job:ID`. */
+export interface KeptJob extends QueuedJob {
+  readonly offset: Offset
+  readonly untilMs: number
+}
+
+/** The records with one token in their key. */
+export interface TokenState {
+  readonly isRunning: boolean
+  readonly isDone: boolean
+  readonly isCancelled: boolean
+  /** Set if the job has failed. */
+  readonly failedOffset: Offset | undefined
+}
+
+export interface IdRecords {
+  readonly id: Buffer
+  /** The oldest first. */
+  pending: readonly PendingJob[]
+  queued: KeptJob | undefined
+  /** Undefined if it has expired, or was freed. */
+  hold: KeptJob | undefined
+  /** For each token that the changes name. */
+  readonly states: Map<string, TokenState>
+}
+
+export interface Decision {
+  readonly outcomes: readonly ChangeOutcome[]
+  readonly heldUntilMs: number
+  /** They belong in one batch, so that a failover keeps all or none. */
+  readonly records: readonly RecordInput[]
+}
+
+/** The offset of a record that this request writes. It lies below all that a caller may name. */
+const unwritten = -2
+const noState: TokenState = { isRunning: false, isDone: false, isCancelled: false, failedOffset: undefined }
+
+/** Undefined if the change must wait for the scheduler. */
+export function decide(change: Change, records: IdRecords, nowMs: number): Decision | undefined {
+  const step = new Step(change, records, nowMs)
+  const outcomes = step.run()
+  return outcomes && { outcomes, heldUntilMs: Math.floor(records.hold?.untilMs ?? -1), records: step.written }
+}
+
+class Step {
+  readonly written: RecordInput[] = []
+  readonly #change: Change
+  readonly #records: IdRecords
+  readonly #nowMs: number
+  /** The pending job that counted for the id is removed. */
+  #hasWithdrawn = false
+
+  constructor(change: Change, records: IdRecords, nowMs: number) {
+    this.#change = change
+    this.#records = records
+    this.#nowMs = nowMs
+  }
+
+  run(): ChangeOutcome[] | undefined {
+    const { kind, jobs } = this.#change
+    if (kind === 'forget') return this.#forget()
+    if (kind === 'resume') return jobs.map((job) => this.#resume(job))
+    if (kind === 'revive') return [this.#revive(parseJobTerms(this.#change.terms!)!)]
+    return this.#cancel()
+  }
+
+  #cancel(): ChangeOutcome[] {
+    const { kind, jobs, seenMs } = this.#change
+    const { hold } = this.#records
+    const outcomes = jobs.map((job) => (job.offset < 0 ? this.#cancelQueued(job) : this.#cancelPending(job)))
+    const ofHolder = outcomes[jobs.findIndex(({ token }) => token === hold?.token)]
+    if (ofHolder === undefined || ofHolder === 'gone') return outcomes
+    // A job that has ended keeps its id, unless the job after it was cancelled.
+    const isStopped = (ofHolder !== 'ended' && ofHolder !== 'unknown') || this.#hasWithdrawn
+    if (kind === 'clear' ? hold!.queuedAtMs > seenMs : isStopped) this.#free()
+    return outcomes
+  }
+
+  #cancelPending(job: NamedJob): ChangeOutcome {
+    const records = this.#records
+    const pending = this.#pendingOf(job)
+    if (pending === undefined) return records.queued?.token === job.token ? this.#cancelQueued(job) : 'gone'
+    const counts = countingJob(records.pending, records.hold, this.#nowMs) === pending
+    records.pending = records.pending.filter((each) => each !== pending)
+    this.#write(pending.content.key!, null)
+    // It stops repeating, but an occurrence may wait in the queue, or for a retry.
+    if (pending.isRepeated) return 'unknown'
+    this.#hasWithdrawn ||= counts
+    const { token, track } = pending.terms ?? {}
+    if (!counts || track === undefined) return 'cancelled'
+    // It becomes the latest job with its id. A wait for the job before it lasts only as long as `job:ID` does.
+    const untilMs = Math.max(this.#nowMs + track.forMs, records.queued?.untilMs ?? 0)
+    const queued = { token: token!, queuedAtMs: this.#nowMs, group: track.group }
+    this.#keep('cancel', token!, withdrawal, untilMs)
+    this.#keep('job', records.id, queued, untilMs)
+    records.queued = { ...queued, untilMs, offset: unwritten }
+    records.states.set(token!, { ...noState, isCancelled: true })
+    return 'cancelled'
+  }
+
+  #cancelQueued({ token, isTracked }: NamedJob): ChangeOutcome {
+    const { queued, states } = this.#records
+    if (!isTracked || token === null || queued === undefined) return 'unknown'
+    const state = states.get(token)!
+    if (state.isDone || state.failedOffset !== undefined) return 'ended'
+    if (!state.isCancelled) {
+      const keptUntilMs = this.#nowMs + Math.min(this.#change.keptForMs, maxDelayMs)
+      this.#keep('cancel', token, {}, Math.max(queued.untilMs, keptUntilMs))
+      states.set(token, { ...state, isCancelled: true })
+    }
+    return state.isRunning ? 'running' : state.isCancelled ? 'was-cancelled' : 'cancelled'
+  }
+
+  #forget(): ChangeOutcome[] | undefined {
+    const { jobs } = this.#change
+    // A job that was added just before this change would take the id just after it.
+    if (jobs.some((job) => this.#pendingOf(job)?.isOnItsWay)) return undefined
+    if (jobs.some(({ token }) => token === this.#records.hold?.token)) this.#free()
+    return jobs.map(() => 'changed')
+  }
+
+  #resume(job: NamedJob): ChangeOutcome {
+    const records = this.#records
+    const pending = this.#pendingOf(job)
+    if (pending === undefined) return 'gone'
+    if (pending.terms?.unique !== undefined && records.hold !== undefined) return 'held'
+    const { key, value, headers } = pending.content
+    const { at, after } = scheduleHeaders
+    const delay = { key: after, value: Buffer.from('0') }
+    this.#write(key!, value, withHeaders(withoutHeaders(headers, [at, after]), [delay]))
+    const due = { ...pending, offset: unwritten, dueMs: this.#nowMs }
+    records.pending = [...records.pending.filter((each) => each !== pending), due]
+    return 'changed'
+  }
+
+  #revive(terms: JobTerms): ChangeOutcome {
+    const records = this.#records
+    const { id, queued, hold, states } = records
+    const { token, unique, track } = terms
+    const { isDone, isCancelled, failedOffset } = states.get(token)!
+    if (isDone) return 'ended'
+    if (isCancelled) return 'was-cancelled'
+    if (unique !== undefined && hold !== undefined && hold.token !== token) return 'held'
+    const offsets = [queued?.offset, hold?.offset, failedOffset]
+    if (offsets.some((offset = unwritten) => offset >= this.#change.seenOffset)) return 'gone'
+    const revived = { token, queuedAtMs: this.#nowMs, offset: unwritten }
+    if (unique !== undefined) {
+      this.#write(keyOf('free', token), null)
+      records.hold = { ...revived, untilMs: this.#nowMs + unique.forMs }
+    }
+    if (track !== undefined) {
+      for (const key of [keyOf('withdrawn', id), keyOf('run', token), keyOf('failed', token)]) this.#write(key, null)
+      records.queued = { ...revived, untilMs: this.#nowMs + track.forMs }
+      states.set(token, noState)
+    }
+    this.written.push(...keptRecordsOf(id, terms, this.#nowMs))
+    return 'changed'
+  }
+
+  /** A job that was made due has another offset, and still its token. */
+  #pendingOf({ offset, token }: NamedJob): PendingJob | undefined {
+    return this.#records.pending.find((each) => (offset >= 0 && each.offset === offset) || each.terms?.token === token)
+  }
+
+  #free(): void {
+    this.#write(keyOf('hold', this.#records.id), null)
+    this.#records.hold = undefined
+  }
+
+  #keep(kind: KeptKind, subject: string | Buffer, value: object, untilMs: number): void {
+    this.written.push(keptRecordOf(keyOf(kind, subject), value, untilMs, this.#nowMs))
+  }
+
+  #write(key: Buffer, value: Buffer | null, headers: RecordInput['headers'] = []): void {
+    this.written.push({ timestamp: this.#nowMs, key, value, headers })
+  }
+}

@@ -1,0 +1,114 @@
+import { expect, test } from 'vitest'
+import { PartitionLeader } from '../../../../src/broker/coordinators/share/partition-leader.ts'
+import { alterConfigs } from '../../../../src/client/engine/index.ts'
+import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
+import { openQueueOn } from '../../../../src/client/queue/queue.ts'
+import { replacing } from '../../simulator/cluster/replacing.ts'
+import { sleep } from '../../simulator/node/world.ts'
+import { reject, setUpTracked } from './tracked-stage.ts'
+
+const unique = { for: '24h' }
+const jobsOf = (count: number, options: object = {}) =>
+  Array.from({ length: count }, (_, value) => ({ value, id: `job-${value}`, unique, ...options }))
+const idle = { waiting: 0, running: 0, scheduled: 0, failed: 0 }
+
+test('clear ends a backlog of several steps, frees its ids, and leaves the running job and the retry', async () => {
+  const { run, simulation, platform, queue, tracked, start, values } = await setUpTracked({ partitions: 2 })
+  await start((job) =>
+    job.json() === 'retry' ? job.retryAfter(3_600_000) : sleep(platform.timers, 60_000).then(() => 'done'),
+  )
+  await run(queue.add('retry')).then(() => simulation.runFor(1000))
+  const running = await run(tracked.add('running'))
+  await simulation.runFor(1000)
+  await run(tracked.addMany(jobsOf(50)))
+  await run(queue.addMany(Array.from({ length: 11_000 }, () => ({ value: 'plain' }))))
+  const waiting = tracked.wait('job-7').catch(({ code }) => code)
+  expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 11_050 })
+  expect([await run(waiting), await run(tracked.counts())]).toEqual([
+    'JOB_CANCELLED',
+    { ...idle, running: 1, scheduled: 1 },
+  ])
+  await run(tracked.add('again', { id: 'job-7', unique }))
+  expect([await run(tracked.wait(running.id)), await run(tracked.wait('job-7'))]).toEqual(['done', 'done'])
+  expect(values()).toEqual(['retry', 'running', 'again'])
+})
+
+test("clear('scheduled') ends delayed jobs and retries, and spares repeated and waiting ones", async () => {
+  const { run, queue, tracked, workOff } = await setUpTracked()
+  await run(tracked.add('retry', { id: 'retry', unique }))
+  await workOff((job) => job.retryAfter(3_600_000))
+  await run(tracked.addMany([...jobsOf(1100, { delay: '1d' }), { value: 0, id: 'cron', repeat: '0 9 * * *' }]))
+  await run(queue.addMany([{ value: 'waits' }, { value: 'plain', delay: '1d' }]))
+  expect(await run(tracked.clear('scheduled'))).toEqual({ cleared: 1102 })
+  expect(await run(tracked.counts())).toEqual({ ...idle, waiting: 1, scheduled: 1 })
+  for (const id of ['retry', 'job-1099'])
+    expect(await run(tracked.find(id))).toMatchObject({ jobs: [{ state: 'cancelled' }], heldUntil: undefined })
+})
+
+test("clear('failed') takes all failed jobs off the list, and frees their ids", async () => {
+  const { run, tracked, workOff } = await setUpTracked()
+  await run(tracked.addMany(jobsOf(3))).then(() => workOff(reject))
+  expect(await run(tracked.clear('failed'))).toEqual({ cleared: 3 })
+  expect([await run(tracked.counts()), (await run(tracked.find('job-0'))).heldUntil]).toEqual([idle, undefined])
+})
+
+test('before the first worker, clear deletes the records, and the due jobs of a paused schedule topic', async () => {
+  const { run, simulation, cluster, queue, tracked, workOff, values } = await setUpTracked()
+  await run(tracked.addMany(jobsOf(3))).then(() => run(queue.add('plain')))
+  await simulation.runFor(500)
+  const pause = { operation: 'set', key: 'schedule.paused', value: 'true' } as const
+  await run(alterConfigs(cluster, { kind: 'topic', name: 'jobs.scheduled' }, [pause], false))
+  await run(tracked.addMany([{ value: 'due' }, { value: 'later', delay: '1d' }]))
+  expect(await run(tracked.counts())).toEqual({ ...idle, waiting: 5, scheduled: 1 })
+  expect(await run(tracked.clear('waiting', { group: 'workers' }))).toEqual({ cleared: 5 })
+  await run(alterConfigs(cluster, { kind: 'topic', name: 'jobs.scheduled' }, [{ ...pause, value: 'false' }], false))
+  await run(tracked.add('again', { id: 'job-0', unique })).then(() => workOff(() => undefined))
+  expect(values()).toEqual(['again'])
+})
+
+test('clear ends the jobs that were on their way, and spares those that are added during the call', async () => {
+  const { run, platform, target, tracked, workOff, values } = await setUpTracked()
+  await workOff(() => undefined)
+  const other = await run(openQueueOn(platform, target))
+  let isFirst = true
+  using _ = replacing(LeaderChanges, 'ask', async (ask, [change]) => {
+    const changed = await ask(change)
+    if (isFirst) {
+      isFirst = false
+      await sleep(platform.timers, 5)
+      await other.addMany([{ value: 'plain' }, { value: 'unique', id: 'new', unique }])
+      await sleep(platform.timers, 500)
+    }
+    return changed
+  })
+  await run(tracked.addMany(jobsOf(20)))
+  expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 20 })
+  await workOff(() => undefined)
+  expect(values().sort()).toEqual(['plain', 'unique'])
+})
+
+test('a clear that is interrupted before the group has finished the records can be repeated', async () => {
+  const { run, simulation, queue, tracked, workOff, values } = await setUpTracked()
+  await workOff(() => undefined)
+  await run(tracked.addMany(jobsOf(3))).then(() => run(queue.add('plain')))
+  await simulation.runFor(500)
+  const restore = replacing(PartitionLeader, 'clear', async (clear, [request]) =>
+    request.ranges.length === 0 ? await clear(request) : ({ ok: false, error: 'INVALID_REQUEST' } as const),
+  )
+  await expect(run(tracked.clear('waiting')).finally(restore)).rejects.toMatchObject({ code: 'INVALID_REQUEST' })
+  expect(await run(tracked.counts())).toEqual({ ...idle, waiting: 1 })
+  expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 1 })
+  await workOff(() => undefined)
+  expect(values()).toEqual([])
+})
+
+test('clear refuses if a second group reads the topic, and names a wrong state', async () => {
+  const { run, queue, workOff } = await setUpTracked()
+  for (const group of ['workers', 'audit']) await workOff(() => undefined, group)
+  await run(queue.addMany([{ value: 1 }, { value: 2, delay: '1d' }]))
+  for (const state of ['waiting', 'scheduled'] as const)
+    await expect(run(queue.clear(state, { group: 'workers' }))).rejects.toThrow('would lose its jobs too: audit')
+  await expect(run(queue.clear('waiting', { group: 'typo' }))).rejects.toThrow('would lose its jobs too')
+  await expect(queue.clear('running' as never)).rejects.toThrow("'waiting', 'scheduled' or 'failed'")
+  expect(await run(queue.counts('workers'))).toEqual({ ...idle, waiting: 1, scheduled: 1 })
+})
