@@ -32,6 +32,7 @@ export type {
   PartitionStatus,
   Queue,
   QueueOptions,
+  RetryJobsOptions,
   RetryResult,
   TrackedQueue,
   TrackedQueueOptions,

@@ -82,6 +82,7 @@ export async function remove(ids: readonly string[], options: DeleteOptions): Pr
   const question = `Delete ${counted(ids.length, 'group')} with all offsets (${ids.join(', ')})?`
   if (options.yes !== true && !(await confirmed(question))) return
   await withCluster(options, async (cluster) => {
+    const queues = (await listGroups(cluster)).filter(({ groupId, type }) => type === 'share' && ids.includes(groupId))
     const deleted: { readonly groupId: string; readonly error?: string }[] = []
     for (const groupId of ids) {
       try {
@@ -96,6 +97,10 @@ export async function remove(ids: readonly string[], options: DeleteOptions): Pr
     }
     const done = deleted.filter(({ error }) => error === undefined)
     await show(options, deleted, () => done.map(({ groupId }) => `Group ${printable(groupId)} deleted\n`).join(''))
+    if (queues.some((queue) => done.some(({ groupId }) => groupId === queue.groupId)))
+      note(
+        "A share group's topics keep their jobs, also the finished ones, so its next worker must pass from. To end only the jobs that wait, use `rookery queues clear`",
+      )
   })
 }
 

@@ -55,6 +55,7 @@ export function addQueues(program: Command): void {
       .argument('[jobs...]', 'job ids, or positions such as emails-0@17 (default: all failed jobs)')
       .option('--execute', 'add the jobs for this group; Kafka clients in other groups get them too')
       .option('-y, --yes', 'go on although the ACLs let somebody write dead letters who cannot write to the topic')
+      .option('--for-group <group>', 'the group that is to run the jobs, as after a rename')
       .option('--trust-letters', "use a dead letter's text even if the job's record is deleted or differs"),
   ).action(async (id: string, jobs: string[], options: RetryOptions) =>
     (await import('../commands/queues.ts')).retry(id, jobs, options),

@@ -11,6 +11,7 @@ import { ErrorCode, filterHeaders, withHeaders } from '../../foundation/protocol
 import type { Cluster, FetchedRecord, RequestRefusedError } from '../engine/index.ts'
 import {
   deadLetterPrefix,
+  describeMembership,
   fetchCommitted,
   fetchShareOffsets,
   isMissingApi,
@@ -21,6 +22,8 @@ import {
   type OutgoingRecord,
   Producer,
   refusalOf,
+  shareGroupsOf,
+  UnknownTopicError,
   wrappedPartition,
 } from '../engine/index.ts'
 import { type FailedJob, withLetters } from './failed-jobs.ts'
@@ -36,17 +39,20 @@ import { headerOf, recordsAt } from './queue-records.ts'
  */
 export type LetterCheck = 'none' | 'if-present' | 'always'
 
-/** Adds failed jobs of one group to their topics again, for that group alone. A job that is not retried stays on the list. */
+/** Adds failed jobs of one group to their topics again, for that group alone or `forGroup`. A job that is not retried stays on the list. */
 export async function retryJobs(
   cluster: Cluster,
   groupId: string,
   jobs: readonly FailedJobRef[],
   check: LetterCheck,
+  forGroup?: string,
 ): Promise<RetryResult> {
+  const runner = forGroup ?? groupId
   // Whoever may write a dead letter must not be able to choose a topic for the user who retries it.
-  const isQueue = await isShareGroup(cluster, groupId)
-  const offsets = isQueue ? await fetchShareOffsets(cluster, groupId) : await fetchCommitted(cluster, groupId, false)
+  const isQueue = await isShareGroup(cluster, runner)
+  const offsets = isQueue ? await fetchShareOffsets(cluster, runner) : await fetchCommitted(cluster, runner, false)
   const ownTopics = new Set(offsets.map(({ topic }) => topic))
+  const successors = isQueue && forGroup === undefined ? await successorsOf(cluster, groupId, jobs) : undefined
   const send = senderOf(cluster)
   const retryInTopic = async (topic: string, own: readonly FailedJob[], errors: Map<FailedJob, unknown>) => {
     const originals = await originalsOf(
@@ -62,7 +68,7 @@ export async function retryJobs(
       }
     }
     const records = new KeptRecords(cluster, topic, { creates: false })
-    const termsOf = (content: FetchedRecord) => (isQueue ? termsJobOf(content, topic, groupId) : undefined)
+    const termsOf = (content: FetchedRecord) => (isQueue ? termsJobOf(content, topic, runner) : undefined)
     // All are revived before the first is sent, so that they keep their order.
     const revivals = await Promise.all(
       Array.from(contents.values(), termsOf).map((job) => job && reviveJob(records, job)),
@@ -70,7 +76,7 @@ export async function retryJobs(
     const add = async ([job, content]: [FailedJob, FetchedRecord], index: number) => {
       const revival = revivals[index]
       if (revival instanceof RookeryError) return void errors.set(job, revival)
-      await send(topic, retryRecordOf(job, content, revival)).catch(async (error: unknown) => {
+      await send(topic, retryRecordOf(job, runner, content, revival)).catch(async (error: unknown) => {
         errors.set(job, error)
         if (revival !== undefined) await undoRevival(records, job, { ...termsOf(content)!, queuedAtMs: revival })
       })
@@ -82,9 +88,10 @@ export async function retryJobs(
     const errors = new Map<FailedJob, unknown>()
     const [reason, member] = isQueue ? ['does not read', 'worker'] : ['has no committed offset in', 'consumer']
     for (const [topic, own] of Map.groupBy(step, (job) => job.topic)) {
-      const foreign = `Group ${groupId} ${reason} ${topic}. If that topic was created again, start a ${member} on it first`
-      if (ownTopics.has(topic)) await retryInTopic(topic, own, errors)
-      else for (const job of own) errors.set(job, foreign)
+      const foreign = `Group ${runner} ${reason} ${topic}. If that topic was created again, start a ${member} on it first`
+      const refusal = ownTopics.has(topic) ? successors?.get(topic) : foreign
+      if (refusal === undefined) await retryInTopic(topic, own, errors)
+      else for (const job of own) errors.set(job, refusal)
     }
     const results = new Map(step.map((job) => [job.name, errors.get(job)]))
     return refs.map(({ name }) => (results.has(name) ? results.get(name) : 'Its dead letter has expired'))
@@ -97,6 +104,31 @@ export async function retryJobs(
     'were added again, but are still listed as failed',
   )
   return { retried: names, failures }
+}
+
+/** By topic: the refusal if the group has no worker while another group has, as after a rename. Only its own workers would run a retry. */
+async function successorsOf(
+  cluster: Cluster,
+  groupId: string,
+  jobs: readonly FailedJobRef[],
+): Promise<Map<string, string>> {
+  const hasWorker = async (id: string) => (await describeMembership(cluster, id)).members.length > 0
+  const refusals = new Map<string, string>()
+  if (await hasWorker(groupId)) return refusals
+  for (const topic of new Set(jobs.map((job) => job.topic))) {
+    const readers = await shareGroupsOf(cluster, topic).catch((error: unknown) =>
+      error instanceof UnknownTopicError || isPermissionFault(error) ? [] : Promise.reject(error),
+    )
+    for (const other of readers) {
+      if (other === groupId || refusals.has(topic) || !(await hasWorker(other))) continue
+      const remedy = `Start a worker of ${groupId} first, or name the group that is to run it, with the option forGroup or with --for-group`
+      refusals.set(
+        topic,
+        `Only group ${groupId} would run it, and that has no worker, while group ${other} has. ${remedy}`,
+      )
+    }
+  }
+  return refusals
 }
 
 /**
@@ -202,8 +234,13 @@ function isRecordOf(job: FailedJob, original: FetchedRecord): boolean {
 }
 
 /** It lacks the time of the next occurrence, since a worker would skip the job for that one. */
-function retryRecordOf(job: FailedJob, content: FetchedRecord, queuedAtMs: number | undefined): OutgoingRecord {
-  const { topic, partition, offset, groupId: group } = job
+function retryRecordOf(
+  job: FailedJob,
+  group: string,
+  content: FetchedRecord,
+  queuedAtMs: number | undefined,
+): OutgoingRecord {
+  const { topic, partition, offset } = job
   const origin = parseRetryMark(headerOf(content, jobHeaders.retry), topic)?.origin ?? `${partitionName(job)}@${offset}`
   const texts = {
     ...(queuedAtMs !== undefined && { [jobHeaders.queuedAt]: `${queuedAtMs}` }),

@@ -5,15 +5,21 @@
  * `share.auto.offset.reset=earliest`. But a topic keeps its finished jobs too, and that setting must not run them again:
  *
  * - The group "mailers" is renamed. The new group would send a week of mails again, so its worker refuses to guess.
+ * - The group is deleted. The broker remembers how far it had got, so its next worker refuses too.
  * - The group is deleted while a worker is cut off. That worker finds its last job still in the topic, and moves the group to the end.
+ *
+ * The option `from` counts for one start. So its value is in the setting only until the group has begun in its new topics.
  */
 import { partitionName, RookeryError, suggested, type TopicPartition, type Uuid } from '../../foundation/base/index.ts'
-import { ErrorCode } from '../../foundation/protocol/index.ts'
+import { pause } from '../../foundation/platform/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import {
   alterConfigs,
   alterShareOffsets,
   type Cluster,
+  type ConfigEntry,
   earliest,
+  expectNoError,
   type FetchedRecord,
   fetchCommitted,
   fetchShareOffsets,
@@ -31,6 +37,8 @@ import { withGrants } from './permissions.ts'
 import type { WorkOptions } from './types.ts'
 
 const maxNoteMs = 1000
+const minRestoreCheckMs = 20
+const maxRestoreCheckMs = 2000
 
 export class GroupStart {
   /** The group begins at the oldest job of a topic that is new to it. */
@@ -43,6 +51,8 @@ export class GroupStart {
   readonly #lastRecords = new Map<string, FetchedRecord>()
   /** By topic: its id at the worker's start. Other workers may have finished its jobs, although this one has got none. */
   readonly #topicIds = new Map<string, Uuid>()
+  /** The setting before `from` replaced it. Undefined unless it is still to be restored. */
+  #replaced: Pick<ConfigEntry, 'value' | 'source'> | undefined
 
   constructor(cluster: Cluster, options: WorkOptions, topics: readonly string[], settings: GroupSettings) {
     this.#cluster = cluster
@@ -51,35 +61,39 @@ export class GroupStart {
     this.#settings = settings
   }
 
-  /** Throws if a worker without `from` would run the jobs that another group has finished. It changes nothing. */
+  /** Throws if a worker without `from` would run the jobs that another group has finished, or this one before its deletion. It changes nothing. */
   async check(): Promise<void> {
     const { group, from } = this.#options
     if (from !== undefined || this.#wanted !== 'earliest') return
     for (const topic of this.#topics) this.#topicIds.set(topic, (await this.#cluster.topic(topic)).topicId)
     const offsets = await offsetsOf(this.#cluster, group)
     await this.#noteLastRecords(offsets)
+    const deleted = await findDeleted(this.#cluster, group, this.#unreadIn(offsets))
+    if (deleted !== undefined)
+      throw fromRequired(`Group ${group} was deleted, and ${deleted} still has records that it had finished`)
     // A group that reads other topics has the setting from its own workers, and nobody has chosen it for a further topic.
     if (offsets.length === 0 && this.#settings.offsetReset?.source === 'group') return
     const finished = await findFinished(this.#cluster, group, await this.#partitionsOf(this.#unreadIn(offsets)))
     if (finished === undefined) return
-    throw new QueueError(
-      'FROM_REQUIRED',
-      `Group ${group} is new to ${finished.topic}, which still has records that group ${finished.groupId} has finished. Pass from: 'earliest' to run all of them, or from: 'latest' to run only the jobs that are added from now on`,
+    throw fromRequired(
+      `Group ${group} is new to ${finished.topic}, which still has records that group ${finished.groupId} has finished`,
     )
   }
 
   /** Gives the group its setting. Call it before the worker joins. */
   async apply(): Promise<void> {
-    const { group } = this.#options
+    const { group, from } = this.#options
     const [wanted, actual] = [this.#wanted, this.#settings.offsetReset]
     this.isEarliest = wanted === 'earliest'
     if (wanted === undefined || actual?.value === wanted) return
+    const isOnlyNow = from !== undefined && from !== this.#usual
     try {
-      const change = { operation: 'set', key: offsetResetKey, value: wanted } as const
-      await this.#cluster.retrying(async () => {
-        const refusal = await alterConfigs(this.#cluster, { kind: 'group', name: group }, [change], false)
-        if (refusal !== undefined) throw refusal
-      })
+      if (isOnlyNow && this.#unreadIn(await offsetsOf(this.#cluster, group)).length === 0) {
+        this.isEarliest = actual?.value === 'earliest'
+        return
+      }
+      await this.#store(wanted)
+      if (isOnlyNow) this.#replaced ??= actual
     } catch (error) {
       if (isPermissionFault(error) && (await this.#doesWithoutSetting())) return
       throw withGrants(error, this.#options, {
@@ -91,6 +105,44 @@ export class GroupStart {
             : "Or leave out from: 'latest', and the group keeps its setting",
       })
     }
+  }
+
+  get mustRestore(): boolean {
+    return this.#replaced !== undefined
+  }
+
+  /** Takes the value of `from` out of the group's setting, once the group has begun in all partitions. */
+  async restore(isWanted: () => boolean): Promise<void> {
+    const { platform } = this.#cluster
+    for (
+      let waitMs = minRestoreCheckMs;
+      this.#replaced !== undefined && isWanted();
+      waitMs = Math.min(2 * waitMs, maxRestoreCheckMs)
+    ) {
+      try {
+        const offsets = await offsetsOf(this.#cluster, this.#options.group)
+        const isOpen = ({ topic, startOffset }: ShareOffset) => startOffset === null && this.#topics.includes(topic)
+        if (this.#unreadIn(offsets).length === 0 && !offsets.some(isOpen)) {
+          const usual = usualStartOf(this.#replaced)
+          await this.#store(usual ?? (this.#replaced.source === 'group' ? this.#replaced.value : null))
+          this.isEarliest = usual === 'earliest'
+          this.#replaced = undefined
+          return
+        }
+      } catch (error) {
+        if (!(error instanceof RookeryError)) throw error
+      }
+      await pause(platform.timers, waitMs)
+    }
+  }
+
+  /** Null removes the group's own value. */
+  async #store(value: string | null): Promise<void> {
+    const change = { operation: value === null ? 'delete' : 'set', key: offsetResetKey, value } as const
+    await this.#cluster.retrying(async () => {
+      const refusal = await alterConfigs(this.#cluster, { kind: 'group', name: this.#options.group }, [change], false)
+      if (refusal !== undefined) throw refusal
+    })
   }
 
   onDelivery(record: FetchedRecord): void {
@@ -127,8 +179,11 @@ export class GroupStart {
 
   /** Undefined if an operator has chosen another start. */
   get #wanted(): WorkOptions['from'] {
-    const { value = 'earliest', source = 'default' } = this.#settings.offsetReset ?? {}
-    return this.#options.from ?? (source === 'default' || value === 'earliest' ? 'earliest' : undefined)
+    return this.#options.from ?? this.#usual
+  }
+
+  get #usual(): 'earliest' | undefined {
+    return usualStartOf(this.#settings.offsetReset)
   }
 
   async #noteLastRecords(offsets: readonly ShareOffset[]): Promise<void> {
@@ -172,6 +227,36 @@ export class GroupStart {
       if (!(error instanceof RequestRefusedError) || error.errorCode !== ErrorCode.NON_EMPTY_GROUP) throw error
     })
   }
+}
+
+/** The start of a worker without `from`. Undefined if an operator has chosen another. */
+function usualStartOf(setting: Pick<ConfigEntry, 'value' | 'source'> | undefined): 'earliest' | undefined {
+  const { value = 'earliest', source = 'default' } = setting ?? {}
+  return source === 'default' || value === 'earliest' ? 'earliest' : undefined
+}
+
+function fromRequired(cause: string): QueueError {
+  const choice =
+    "Pass from: 'earliest' to run all of them, or from: 'latest' to run only the jobs that are added from now on"
+  return new QueueError('FROM_REQUIRED', `${cause}. ${choice}`)
+}
+
+/** One of `names` that still has a record which the group had finished before it was deleted. Kafka keeps no such mark. */
+async function findDeleted(cluster: Cluster, groupId: string, names: readonly string[]): Promise<string | undefined> {
+  if (names.length === 0) return undefined
+  const topics = names.map((topicName) => ({ topicName, partitions: [] }))
+  const marks = await cluster.retrying(async () => {
+    const request = { groups: [{ groupId, topics }], asksLeader: true, asksDeletions: true }
+    const [group] = (await (await cluster.any()).call(apis.DescribeShareGroupOffsets, request)).groups
+    return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
+      partitions.flatMap(({ partitionIndex: partition, deletedEndOffset, errorCode }) => {
+        expectNoError(`Offsets of group ${groupId}`, errorCode)
+        return deletedEndOffset > 0 ? { topic, partition, deletedEndOffset } : []
+      }),
+    )
+  })
+  const firsts = marks.length === 0 ? undefined : await listOffsets(cluster, marks, earliest)
+  return marks.find((each) => firsts!.get(partitionName(each))! < each.deletedEndOffset)?.topic
 }
 
 /** False if the record's topic was emptied or created again, so that all its jobs are new. */

@@ -66,6 +66,7 @@ export type {
   ListOptions,
   Queue,
   QueueOptions,
+  RetryJobsOptions,
   RetryResult,
   TrackedQueue,
   TrackedQueueOptions,

@@ -16,6 +16,7 @@ import type {
   Limits,
   ListOptions,
   QueueOptions,
+  RetryJobsOptions,
   TrackedQueueOptions,
   WaitOptions,
   WorkOptions,
@@ -137,6 +138,15 @@ export function checkClearOptions(state: unknown, options: ClearOptions): void {
     ...check('The state', state, clearedStates.includes(state as ClearedState), "'waiting', 'scheduled' or 'failed'"),
     ...unknownNames(options, ['group'], 'clear'),
     ...(options.group === undefined ? [] : groupProblems('group', options.group)),
+  ]
+  if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkRetryOptions(options: RetryJobsOptions): void {
+  if (!isObject(options)) throw invalid(check('The options of retry', options, false, 'an object such as { forGroup }'))
+  const problems = [
+    ...unknownNames(options, ['forGroup'], 'retry'),
+    ...(options.forGroup === undefined ? [] : groupProblems('forGroup', options.forGroup)),
   ]
   if (problems.length > 0) throw invalid(problems)
 }

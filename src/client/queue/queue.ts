@@ -16,6 +16,7 @@ import {
   checkLimits,
   checkListOptions,
   checkQueueOptions,
+  checkRetryOptions,
   checkWaitOptions,
   durationMsOf,
   invalid,
@@ -208,9 +209,10 @@ async function open(
       if (group !== undefined) checkGroup(group)
       return await callById(id, () => lists.find(id, group))
     },
-    async retry(jobs) {
+    async retry(jobs, options = {}) {
       checkJobNames(jobs, 'retry')
-      return await call(() => lists.retry(jobs))
+      checkRetryOptions(options)
+      return await call(() => lists.retry(jobs, options.forGroup))
     },
     async discard(jobs) {
       checkJobNames(jobs, 'discard')

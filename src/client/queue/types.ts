@@ -37,7 +37,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   /** Finds the jobs with an id, and says why they wait. A job that is done or cancelled is found only if it is tracked. */
   find(id: string, group?: string): Promise<FoundJobs>
   /** Adds failed jobs to the queue again, for their group. A job that is not retried stays on the list. */
-  retry(jobs: readonly JobName[]): Promise<RetryResult>
+  retry(jobs: readonly JobName[], options?: RetryJobsOptions): Promise<RetryResult>
   /** Takes failed jobs off the list without running them. */
   discard(jobs: readonly JobName[]): Promise<DiscardResult>
   /**
@@ -78,6 +78,11 @@ export interface ListOptions {
   readonly limit?: number | undefined
   /** The `next` of the page before. */
   readonly after?: string | undefined
+}
+
+export interface RetryJobsOptions {
+  /** The group that is to run the jobs. It is needed if their own has no worker while another group has, as after a rename. */
+  readonly forGroup?: string | undefined
 }
 
 export interface ClearOptions {
@@ -227,9 +232,9 @@ export interface WorkOptions extends ConnectOptions, RetryOptions {
   /** The most jobs that run at a time. Default: 1. */
   readonly concurrency?: number | undefined
   /**
-   * The group's first job in a partition that it has not read before. This sets `share.auto.offset.reset` of the group.
-   * Default: `'earliest'`, unless an operator has chosen that setting. If another group has finished jobs that the topic
-   * still has, a new group must pass this option.
+   * The group's first job in a partition that it has not read before. It counts for this start only.
+   * Default: `'earliest'`, unless an operator has chosen `share.auto.offset.reset`. If another group, or a deleted one with
+   * this id, has finished jobs that the topic still has, a new group must pass this option.
    */
   readonly from?: 'earliest' | 'latest' | undefined
   /**

@@ -1,5 +1,5 @@
 import { zeroUuid } from '../../../foundation/base/index.ts'
-import { scheduleTargetOf } from '../../../foundation/config/index.ts'
+import { scheduleTargetOf, shareStateTopic } from '../../../foundation/config/index.ts'
 import { jobListLimits } from '../../../foundation/jobs/index.ts'
 import {
   apis,
@@ -31,6 +31,7 @@ const maxSurveyBytes = 16 * 1024 * 1024
  * With the tagged field `asksLeader`, any broker counts the locks and the ended jobs of the named partitions. Only their
  * leader has any.
  * With `maxListedJobs` it also surveys their jobs, if the client may read the topic.
+ * With `asksDeletions` it tells instead how far the group had got before it was deleted.
  * With `jobLookups` it finds records of a schedule topic by their keys: see `groups/job-lookups.ts`.
  */
 export const describeShareGroupOffsets = defineApi({
@@ -46,7 +47,11 @@ export const describeShareGroupOffsets = defineApi({
     const maxListed = Math.min(request.maxListedJobs, jobListLimits.jobs)
     const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes, isUnread: request.isUnread }
     const answer = (group: AskedGroup) =>
-      request.asksLeader ? countLocks(group, context, budget) : describe(group, context)
+      request.asksLeader
+        ? request.asksDeletions
+          ? findDeletions(group, context)
+          : countLocks(group, context, budget)
+        : describe(group, context)
     const foundJobs = request.jobLookups && (await lookUpJobs(request.jobLookups, context))
     return { body: { groups: await inTurns(asked, context, answer), foundJobs, changesJobs: request.asksLeader } }
   },
@@ -131,6 +136,31 @@ async function countLocks(
     const partitions = []
     // One after the other, so that the surveys keep within their budget.
     for (const partition of known) partitions.push(await count(partition))
+    topics.push({ topicName, topicId, partitions })
+  }
+  return { groupId, topics, errorCode: ErrorCode.NONE }
+}
+
+async function findDeletions(
+  { groupId, topics: asked }: AskedGroup,
+  { permissions, services }: RequestContext,
+): Promise<DescribedGroup> {
+  const known = services.coordination.image.topics
+  const topics: DescribedGroup['topics'][number][] = []
+  // Asking for the state would create its topic.
+  for (const { topicName } of known.byName(shareStateTopic) ? distinct(asked ?? [], (each) => each.topicName) : []) {
+    const topic = known.byName(topicName)
+    if (topic === undefined || !permissions.authorize('describe', 'topic', topicName)) continue
+    const { topicId } = topic
+    const summaries = await services.share.state.summaries(
+      topic.partitions.map(({ partition }) => ({ groupId, topicId, partition })),
+    )
+    const partitions = summaries.map((summary, partitionIndex) => ({
+      ...{ partitionIndex, startOffset: -1, leaderEpoch: 0 },
+      ...(summary.ok
+        ? { errorCode: ErrorCode.NONE, deletedEndOffset: summary.deletedEndOffset ?? -1 }
+        : errorFieldsOf(ErrorCode[summary.error])),
+    }))
     topics.push({ topicName, topicId, partitions })
   }
   return { groupId, topics, errorCode: ErrorCode.NONE }

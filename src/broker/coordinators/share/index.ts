@@ -10,6 +10,7 @@
  *   dead-letters.ts       writes to a dead-letter topic
  *   delays.ts             the timers of jobs that wait for a retry
  *   group-limits.ts       the pause, the rate and the limit of running jobs of a whole group
+ *   deletion-marks.ts     remembers how far deleted groups had got
  *   job-survey.ts         counts and lists the unfinished jobs, for the console and the commands
  *   state-client.ts       calls the share coordinator, here or on another broker
  * On the leader of a partition of `__share_group_state`:

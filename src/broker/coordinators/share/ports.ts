@@ -19,6 +19,8 @@ export interface ShareStateSummary {
   readonly startOffset: Offset | -1
   /** The accepted and archived records at or above `startOffset`. */
   readonly deliveryCompleteCount: number
+  /** Only without a start offset: a deleted state of this share partition had finished records up to here, exclusive. */
+  readonly deletedEndOffset?: Offset
 }
 
 /**

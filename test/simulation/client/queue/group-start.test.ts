@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { deleteGroup } from '../../../../src/client/engine/index.ts'
+import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { workOn } from '../../../../src/client/queue/worker.ts'
 import { sleep } from '../../simulator/node/world.ts'
 import { setUp } from './stage.ts'
+import { reject, setUpTracked } from './tracked-stage.ts'
 
 // These brokers have the defaults of `rookery start`.
 
@@ -34,4 +36,61 @@ test('a worker whose group is deleted while it is cut off repeats no finished jo
   await simulation.runFor(10_000)
   expect(values).toEqual([0, 1, 2])
   expect(codes).toContain('JOBS_SKIPPED')
+})
+
+test('the next worker of a deleted group must say where to begin, also after a restart of the broker', async () => {
+  const { run, simulation, site, cluster, queue, start, workOff, values } = await setUpTracked()
+  await run(queue.add('done')).then(() => workOff(() => undefined))
+  await run(deleteGroup(cluster, 'workers'))
+  site.servers[0]!.end(true)
+  site.servers[0]!.start()
+  await run(site.servers[0]!.whenUp())
+  const refusal = { code: 'FROM_REQUIRED', message: expect.stringContaining('was deleted, and jobs still has records') }
+  await expect(start(() => undefined, { from: undefined })).rejects.toMatchObject(refusal)
+  await run((await start(() => undefined, { from: 'latest' })).stop())
+  await run(queue.add('new'))
+  await start(() => undefined, { from: undefined })
+  await simulation.runFor(2000)
+  expect(values()).toEqual(['done', 'new'])
+})
+
+test('ten first workers that start together on a backlog all start', async () => {
+  const { simulation, platform, target, lag } = await setUp(100)
+  const options = { ...target, group: 'workers' }
+  const starting = Array.from({ length: 10 }, (_, index) =>
+    sleep(platform.timers, 10 * index).then(() => workOn(platform, options, () => undefined)),
+  )
+  await simulation.run(Promise.all(starting))
+  await simulation.runFor(2000)
+  expect(await lag()).toBe(0)
+})
+
+test.each([
+  ['latest', undefined, ['sms']],
+  ['earliest', 'latest', ['jobs']],
+] as const)("from: '%s' counts for one start, when the operator has chosen %s", async (from, chosen, expected) => {
+  const { run, simulation, platform, target, queue, configure, start, values } = await setUpTracked()
+  if (chosen !== undefined) await configure('share.auto.offset.reset', chosen)
+  await run(queue.add('jobs'))
+  const first = await start(() => undefined, { from })
+  await simulation.runFor(1000)
+  await run(first.stop())
+  await run((await run(openQueueOn(platform, { ...target, topic: 'sms', partitions: 1 }))).add('sms'))
+  await start(() => undefined, { topic: ['jobs', 'sms'], from: undefined })
+  await simulation.runFor(2000)
+  expect(values()).toEqual(expected)
+})
+
+test('after a rename, failed jobs are retried only for a group that is named', async () => {
+  const { run, simulation, queue, start, workOff, values } = await setUpTracked()
+  await run(queue.add('fails')).then(() => workOff(reject))
+  await start(() => undefined, { group: 'renamed', from: 'latest' })
+  const { jobs } = await run(queue.list('failed', { group: 'workers' }))
+  expect(await run(queue.retry(jobs))).toEqual({
+    retried: [],
+    failures: [{ name: 'jobs-0@0', error: expect.stringMatching(/has no worker, while group renamed has.*forGroup/) }],
+  })
+  expect((await run(queue.retry(jobs, { forGroup: 'renamed' }))).retried).toEqual(['jobs-0@0'])
+  await simulation.runFor(2000)
+  expect([values(), await run(queue.counts('workers'))]).toMatchObject([['fails', 'fails'], { waiting: 0, failed: 0 }])
 })
