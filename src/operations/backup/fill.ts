@@ -12,7 +12,7 @@ import { BatchView } from '../../foundation/protocol/index.ts'
 import type { TargetLog } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes, PartitionWriter } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
-import { endsEarly, isSurelyBefore, prefixUntil } from './slice-prefix.ts'
+import { endsEarly, isSurelyBefore, prefixUntil, withoutLeftOut } from './slice-prefix.ts'
 import { bytesOf, concurrencyFor, type StoredPartition } from './stored-backup.ts'
 
 export interface RestoredPartition extends TopicPartition {
@@ -59,7 +59,7 @@ export async function fill(
   return stored.map((partition) => restored.get(partition)!)
 }
 
-/** Stops at the partition's cut, so that the result is a prefix. */
+/** Stops at the partition's cut, so that the result is a prefix, apart from the batches that a queue leaves out. */
 async function fillPartition(
   { archive, onEarlyEnd }: FillOptions,
   { topic, partition, startOffset, slices, cut }: StoredPartition,
@@ -89,7 +89,7 @@ async function fillPartition(
     endOffset = Math.max(endOffset, prefix.endOffset)
     lastTimeMs = Math.max(lastTimeMs, prefix.lastTimeMs)
     if (endsEarly(slice, batches, prefix, cut)) onEarlyEnd({ topic, partition })
-    await writer.append(batches.subarray(0, prefix.sizeBytes), endOffset)
+    await writer.append(withoutLeftOut(batches.subarray(0, prefix.sizeBytes), cut), endOffset)
     if (!prefix.isWhole) break
   }
   await run.flush()

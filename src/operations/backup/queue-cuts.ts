@@ -5,7 +5,8 @@
  * has that commit and the target doesn't, the job is in neither. The other way round it only runs twice. So there are two rules:
  *
  * - A queue goes on until it has every transaction that its schedule topics have committed, and every batch that is dated by
- *   `--until`. Otherwise one record from a clock that is ahead would end it early. More records in a queue never cost a job.
+ *   `--until`. Otherwise one record from a clock that is ahead would end it early. The later batches between those are left
+ *   out, since they are what the operator wants to undo.
  * - A snapshot has the deliveries of its schedule topics, because it reads their targets last. The slices after the last snapshot
  *   may be those of a run that died between the two topics. So there a schedule topic ends before its first commit.
  */
@@ -72,8 +73,12 @@ export async function withQueueCuts(
     for (const range of storedRangesOf(topic)) {
       const cut = planned.cutOf(range)
       if (cut.untilMs === noCut.untilMs || cuts.has(generationKeyOf(range))) continue
-      const minEndOffset = await neededEndOffset(planned, range, queues.get(topic.name)!)
-      cuts.set(generationKeyOf(range), { ...cut, minEndOffset })
+      const { minEndOffset, leftOut } = await readQueue(planned, range, queues.get(topic.name)!)
+      cuts.set(generationKeyOf(range), { ...cut, minEndOffset, leftOut: new Set(leftOut) })
+      if (leftOut.length === 0) continue
+      caveats.push(
+        `${partitionName(topic.name, range.partition)} has gaps between offsets ${leftOut[0]} and ${minEndOffset}, where records are dated after ${isoTime(cut.untilMs)}. If a producer's clock was ahead, they are older, and need a later --until`,
+      )
     }
   }
   return { cutOf: (generation) => cuts.get(generationKeyOf(generation)) ?? planned.cutOf(generation), caveats }
@@ -109,16 +114,32 @@ async function readSchedule(
   return undefined
 }
 
-/** The end of a queue's last batch that is dated by `--until`, or that is a marker of one of `commits`. */
-async function neededEndOffset(planned: Planned, range: StoredRange, commits: Commits): Promise<Offset> {
+/**
+ * Finds the end of a queue's last needed batch, and the base offsets of the batches before it that are not needed. A batch is needed
+ * if it is dated by `--until`, or is a marker of one of `commits`. The batches of a transaction go with their marker.
+ */
+async function readQueue(planned: Planned, range: StoredRange, commits: Commits) {
   const { untilMs, minEndOffset, maxEndOffset } = planned.cutOf(range)
   let endOffset = minEndOffset
+  /** The batches that may be left out. `producerId` is -1 outside a transaction. */
+  const doubtful: { readonly baseOffset: Offset; readonly producerId: number }[] = []
+  const lastNeededMarkers = new Map<number, Offset>()
   for await (const view of batchesFrom(planned, range, minEndOffset, { ...noCut, maxEndOffset })) {
+    const { baseOffset, producerId, isTransactional, isControl } = view
     const timeMs = await checkedMaxTimestamp(view)
-    const isCommitted = view.isControl && view.producerEpoch <= (commits.get(view.producerId) ?? -1)
-    if (isCommitted || (timeMs >= 0 && timeMs <= untilMs)) endOffset = view.lastOffset + 1
+    const isCommitted = isControl && view.producerEpoch <= (commits.get(producerId) ?? -1)
+    const isNeeded = isCommitted || (timeMs >= 0 && timeMs <= untilMs)
+    if (isNeeded && isControl) lastNeededMarkers.set(producerId, baseOffset)
+    if (isNeeded && (isControl || !isTransactional)) endOffset = view.lastOffset + 1
+    else if (timeMs > untilMs || doubtful.length > 0)
+      doubtful.push({ baseOffset, producerId: isTransactional ? producerId : -1 })
   }
-  return endOffset
+  const leftOut = doubtful
+    .filter(
+      ({ baseOffset, producerId }) => baseOffset < endOffset && baseOffset > (lastNeededMarkers.get(producerId) ?? -1),
+    )
+    .map(({ baseOffset }) => baseOffset)
+  return { minEndOffset: endOffset, leftOut }
 }
 
 /** Passes over damaged slices. The restore reports those that it needs. */

@@ -15,7 +15,8 @@ export interface Prefix {
 
 /** A slice's name has its timestamp from the headers of the batches, which may be older than their records. */
 export function isSurelyBefore({ maxTimestamp, modifiedMs, endOffset }: Slice, cut: Cut): boolean {
-  return Math.max(maxTimestamp, modifiedMs) <= cut.untilMs && endOffset <= cut.maxEndOffset
+  const [firstLeftOut = Infinity] = cut.leftOut ?? []
+  return Math.max(maxTimestamp, modifiedMs) <= cut.untilMs && endOffset <= Math.min(cut.maxEndOffset, firstLeftOut)
 }
 
 /** The batches of a slice that lie before the cut. */
@@ -32,7 +33,7 @@ export async function prefixUntil(slice: Slice, batches: Buffer, cut: Cut): Prom
     }
     prefix.sizeBytes += view.sizeBytes
     prefix.endOffset = view.lastOffset + 1
-    prefix.lastTimeMs = Math.max(prefix.lastTimeMs, timestamp)
+    if (!cut.leftOut?.has(baseOffset)) prefix.lastTimeMs = Math.max(prefix.lastTimeMs, timestamp)
   }
   const endOffset = Math.max(prefix.endOffset, Math.min(slice.endOffset, cut.maxEndOffset))
   return { ...prefix, endOffset, nextOffset: slice.endOffset, isWhole: true }
@@ -55,6 +56,15 @@ export function endsEarly({ modifiedMs }: Slice, batches: Buffer, { sizeBytes }:
 
 /** S3 rounds an object's time down to a second, and its clock is not the producers'. */
 const storeClockToleranceMs = 5000
+
+export function withoutLeftOut(batches: Buffer, { leftOut }: Cut): Buffer {
+  if (leftOut === undefined || leftOut.size === 0) return batches
+  const view = new BatchView(batches)
+  const kept: Buffer[] = []
+  for (let at = 0; at < batches.length; at += view.sizeBytes)
+    if (!leftOut.has(view.moveTo(batches, at).baseOffset)) kept.push(batches.subarray(at, at + view.sizeBytes))
+  return Buffer.concat(kept)
+}
 
 export function withoutBatchesBelow(batches: Buffer, offset: Offset): Buffer {
   const view = new BatchView(batches)

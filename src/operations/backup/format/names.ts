@@ -75,6 +75,8 @@ export interface Cut {
   readonly untilMs: number
   readonly minEndOffset: Offset
   readonly maxEndOffset: Offset
+  /** The batches of a queue that are left out below `minEndOffset`, by base offset. `queue-cuts.ts` finds them. */
+  readonly leftOut?: ReadonlySet<Offset>
 }
 
 export const noCut: Cut = { untilMs: Infinity, minEndOffset: 0, maxEndOffset: Infinity }

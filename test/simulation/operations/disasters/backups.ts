@@ -78,6 +78,7 @@ export async function backUpAndRestore(trial: Trial): Promise<void> {
     const starts = isLaterState ? logStarts : await reports.find(({ fromMs }) => fromMs >= untilMs)!.logStarts
     const mayBeGone = (write: TimedWrite) => isExpired(write, starts)
     await trial.judge(site, { isPromised: ({ ackMs }) => ackMs < untilMs, mayBeGone }, said)
+    if (wrongShiftMs === 0) await trial.checkNothingAfter(site, untilMs)
   }
 }
 

@@ -62,8 +62,27 @@ test('--until has the jobs that follow a record from a clock that is ahead', () 
     await stage.pass(100)
     await client.send('emails', { value: 'mistake' })
     await stage.backUp()
+    const { scheduled, queued, lines } = await restoredJobs(stage, 'reminders', untilMs)
+    expect([scheduled.length, queued.length, queued.includes('"mistake"')]).toEqual([0, 21, false])
+    expect(lines.join()).toContain("If a producer's clock was ahead")
+  }))
+
+test('--until leaves out the later jobs and deliveries that come before a record with an older timestamp', () =>
+  onStage(async (stage) => {
+    await (await Writer.open(stage, ['reminders'], uncompacted)).fill('reminders', { delayMs: 5000 }, 4)
+    await stage.backUp()
+    await using client = await connectOn(stage.observer, { bootstrapServers: stage.source.address })
+    await client.send('emails', { value: 'good', partition: 0 })
+    await stage.pass(100)
+    const untilMs = stage.nowMs
+    await stage.pass(6000)
+    for (const partition of [0, 1]) {
+      for (let i = 0; i < 5; i++) await client.send('emails', { value: 'mistake', partition })
+      await client.send('emails', { value: 'late', partition, timestamp: untilMs - 50 })
+    }
+    await stage.backUp()
     const { scheduled, queued } = await restoredJobs(stage, 'reminders', untilMs)
-    expect([scheduled.length, queued.length, queued.includes('"mistake"')]).toEqual([0, 23, false])
+    expect([scheduled.length, queued.sort()]).toEqual([4, ['"good"', '"late"', '"late"']])
   }))
 
 test('--until has a job whose commit marker had reached only its schedule topic by that time', () =>

@@ -101,6 +101,7 @@ export async function openTasks(stage: Stage, cluster: Cluster, writes: TimedWri
       const write: TimedWrite = {
         ...{ ...place, kind: 'task', target: topic, key: id, value: JSON.stringify(id) },
         ...{ minOffset: await endOffset(), offset: -1, ackMs: Infinity, dueMs: stage.nowMs + delay },
+        timeMs: stage.nowMs,
         outcome: kind === 'aborted' ? 'aborted' : 'unknown',
       }
       writes.push(write)

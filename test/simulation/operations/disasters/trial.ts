@@ -67,6 +67,16 @@ export class Trial {
     this.counts.withdrawn += withdrawn
   }
 
+  /** A restore to a time undoes what was written later. */
+  async checkNothingAfter(site: Site, untilMs: number): Promise<void> {
+    const served = new Set((await this.stage.read(site, this.writer.topicsToRead)).map(({ value }) => value))
+    const later = this.writer.writes.find(
+      ({ value, timeMs }) => timeMs > untilMs && value !== null && served.has(value),
+    )
+    if (later !== undefined)
+      throw new PropertyViolation('a restore has no later record', `${partitionName(later)} has offset ${later.offset}`)
+  }
+
   /** The limits of the queue's group are part of a backup and of a move. */
   async checkLimits(site: Site): Promise<void> {
     const settings = await ownSettingsOf(await this.stage.connect(this.stage.observer, site), 'workers')

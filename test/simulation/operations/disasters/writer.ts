@@ -37,6 +37,8 @@ export interface TimedWrite extends Write {
   /** Of a transaction's write: the time of its commit. */
   ackMs: number
   readonly dueMs: number | undefined
+  /** Its timestamp. */
+  readonly timeMs: number
 }
 
 interface Choices {
@@ -184,6 +186,7 @@ export class Writer {
       ...{ topic, partition: key % partitionCount, kind, key: `key${key}`, offset: -1, ackMs: Infinity },
       value: isTombstone ? null : `v${this.writes.length} `.padEnd(200, '.'),
       outcome: producer === undefined ? 'unknown' : 'aborted',
+      timeMs: stage.nowMs,
       dueMs: kind === 'job' ? stage.nowMs + delayMs : undefined,
       ...(kind === 'job' && { target: 'emails' }),
     }
@@ -192,7 +195,7 @@ export class Writer {
       kind === 'job' && !isTombstone ? [{ key: scheduleHeaders.at, value: Buffer.from(`${write.dueMs}`) }] : []
     const value = write.value === null ? null : Buffer.from(write.value)
     const records = buildBatch({
-      records: [{ timestamp: stage.nowMs, key: Buffer.from(write.key!), value, headers }],
+      records: [{ timestamp: write.timeMs, key: Buffer.from(write.key!), value, headers }],
       ...producer,
     })
     const topicData = [{ name: topic, partitionData: [{ index: write.partition, records }] }]

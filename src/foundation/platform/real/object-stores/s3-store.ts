@@ -219,7 +219,7 @@ class S3Store implements ObjectStore {
         name === 'CredentialsProviderError' || (status >= 400 && status < 500 && ![408, 429].includes(status))
       const { endpoint } = this.#location
       const where = endpoint === undefined ? this.url : `${this.url} at ${endpoint}`
-      const retriable = !isRefused || name === 'RequestTimeout' || name === 'ExpiredToken'
+      const retriable = !isRefused || passingErrors.includes(name)
       const message = `Cannot ${verb} ${where}: ${reasonOf(error, name)}`
       throw new ObjectStoreError(this.#withoutCredentials(message), { retriable })
     }
@@ -257,6 +257,9 @@ function piecesOf(chunk: Uint8Array): Uint8Array[] {
   const count = Math.ceil(chunk.length / pieceBytes)
   return Array.from({ length: count }, (_, index) => chunk.subarray(index * pieceBytes, (index + 1) * pieceBytes))
 }
+
+/** The errors with a status from 400 to 499 that a later attempt may not get. The last two mean a concurrent change. */
+const passingErrors = ['RequestTimeout', 'ExpiredToken', 'OperationAborted', 'ConditionalRequestConflict']
 
 /** Some stores respond with AccessDenied to a key that they no longer know. */
 const credentialErrors = ['InvalidAccessKeyId', 'SignatureDoesNotMatch', 'ExpiredToken', 'InvalidToken', 'AccessDenied']

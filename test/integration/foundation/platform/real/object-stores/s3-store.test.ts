@@ -106,6 +106,15 @@ test("a backup's listing repeats a page that has failed, and not the pages befor
   expect([objects.map(({ key }) => key).join(''), requestCount]).toEqual(['01234', 7])
 })
 
+test.for(['OperationAborted', 'ConditionalRequestConflict'])(
+  'a backup repeats a request after 409 %s',
+  async (code) => {
+    let requestCount = 0
+    const { store } = await setUp(({ url }) => (++requestCount === 1 ? { status: 409, code } : pageFor(url!, String)))
+    expect(await retryingStore(store, createRealPlatform().timers).list('')).toHaveLength(5)
+  },
+)
+
 test.for<[string, Reply]>([
   ['no body', { status: 200 }],
   ["a proxy's page", { status: 200, body: '<html><body>Maintenance</body></html>' }],
