@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { isObject, messageOf } from '../../foundation/base/index.ts'
+import { isObject, isTimeInSeconds, messageOf } from '../../foundation/base/index.ts'
 import { ClientError, check, integerProblems, problemsText, unknownNames } from '../engine/index.ts'
 import { copyOf, type OutgoingRecord } from '../engine/producer/index.ts'
 import { topicProblems } from './options.ts'
@@ -123,9 +123,9 @@ function isTime(time: unknown): boolean {
   return isInRange(typeof time === 'object' && types.isDate(time) ? time.getTime() : time, maxTimestamp)
 }
 
-/** As seconds, these are the years from 2001 on. As milliseconds they are in 1970, so retention would delete the record at once. */
+/** Retention would delete such a record at once. */
 function isInSeconds(time: unknown): boolean {
-  return typeof time === 'number' && time >= 1e9 && time < 1e10
+  return typeof time === 'number' && isTimeInSeconds(time)
 }
 
 function isInRange(value: unknown, max: number): boolean {

@@ -19,5 +19,5 @@ export {
   withoutStrayBlanks,
 } from './acl-parts.ts'
 export { maxDelayMs, type ParsedTime, parseDelay, parseDuration } from './duration.ts'
-export { parseWholeNumber, ungrouped } from './numbers.ts'
+export { isTimeInSeconds, parseWholeNumber, ungrouped } from './numbers.ts'
 export { type From, type Froms, fromsText, parsePosition, parsePositions } from './positions.ts'

@@ -8,3 +8,8 @@ export function parseWholeNumber(text: string, maxDigits = 15): number | undefin
   const digits = ungrouped(text.trim())
   return /^\d+$/.test(digits) && digits.length <= maxDigits ? Number(digits) : undefined
 }
+
+/** As seconds since 1970, these are the years from 2001 to 2286. As milliseconds they are in 1970. */
+export function isTimeInSeconds(time: number): boolean {
+  return time >= 1e9 && time < 1e10
+}

@@ -83,6 +83,9 @@ function parseTime(text: string): number | Refusal {
   if (!isDate || hourOnClock > (half ? 12 : 23) || minute > 59 || second > 59) {
     return { reason: 'the calendar since 1970 has no such date or time' }
   }
+  // `date +%F-%H:%M` prints a local time that looks like a zone.
+  if (sign !== undefined && match[4] === undefined)
+    return { reason: 'a zone needs a time. Put a blank or T between date and time, as in 2026-01-31T09:00' }
   if (utc === undefined && sign === undefined) return fromLocal(clockMs, match[4] !== undefined)
   if (Number(zoneHours) > 18 || Number(zoneMinutes) > 59) return { reason: 'expected a zone from -18:00 to +18:00' }
   return Math.max(0, clockMs - (sign === '-' ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000)
