@@ -5,7 +5,7 @@ import type { KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import type { FlushScheduler } from './appends/flush-scheduler.ts'
 import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
-import type { CutTransaction } from './directory/replica-marks.ts'
+import type { Marks } from './directory/replica-marks.ts'
 import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import type { PageCache } from './disk/page-cache.ts'
 import type { DamagedSegmentError, StorageError } from './errors.ts'
@@ -91,7 +91,7 @@ export interface LogHost {
   readonly syncNotes: SyncNotes
   /** A read or the scrubber found damage. Returns true if it is being patched. */
   onDamage(log: TopicPartition, error: DamagedSegmentError): boolean
-  cutTransactionsOf(name: string): readonly CutTransaction[] | undefined
+  cutOf(name: string): Pick<Marks, 'cutTransactions' | 'cutEndOffset'>
   /** See `PartitionLog.forgetCutTransactions`. Returns true if some are left. */
   forgetCutTransactions(name: string, which: 'guessed' | 'all'): boolean
   /** A write or sync failed: every log of the directory goes offline, in this turn. */
@@ -99,5 +99,9 @@ export interface LogHost {
   /** Removes files that are out of use, after a while and in the background. */
   readonly remover: { removeLater(paths: readonly string[], delayMs: number): void }
   /** Each `run` stores the offsets as they are then, durably. */
-  readonly checkpoints: Readonly<Record<'recoveryPoints' | 'logStarts' | 'cleanedOffsets', { run(): Promise<void> }>>
+  readonly checkpoints: Readonly<
+    Record<'recoveryPoints' | 'logStarts' | 'cleanedOffsets', { run(): Promise<void> }>
+  > & {
+    saveSegmentCounts(): Promise<void>
+  }
 }

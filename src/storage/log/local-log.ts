@@ -95,6 +95,8 @@ export class LocalLog implements PartitionLog {
   #highWatermark: Offset
   /** False once the marks have none. It spares each fetch a look at them. */
   #mayHaveCutTransactions = true
+  /** The segments that a compaction is about to replace. */
+  leavingSegmentCount = 0
   /** End offset of the last compaction, exclusive; -1 if there was none. */
   #cleanedOffset: Offset
 
@@ -407,7 +409,8 @@ export class LocalLog implements PartitionLog {
 
   assignEpochStart(leaderEpoch: LeaderEpoch): void {
     if (leaderEpoch > this.latestEpoch) this.#logState.epochs.assign(leaderEpoch, this.logEndOffset)
-    const cutTransactions = this.#host.cutTransactionsOf(partitionName(this))
+    const { cutTransactions, cutEndOffset } = this.#host.cutOf(partitionName(this))
+    if (cutEndOffset !== undefined) this.#leaderAppends.skipCutOffsets(cutEndOffset, leaderEpoch)
     if (cutTransactions !== undefined) this.#leaderAppends.endCutTransactions(cutTransactions, leaderEpoch)
   }
 

@@ -60,8 +60,7 @@ test('the runbook for a damaged disk cuts the only copy, shows that first, and k
 
   await using node = await BrokerProcess.start(fixture.options)
   const client = await connect(node.bootstrapServers)
-  const endOffset = Number(/at offset (\d+)/.exec(done.stdout)![1])
-  expect(await produceBatch(client, 'orders', 0, fixtureBatch('order=9'))).toBe(endOffset)
+  expect(await produceBatch(client, 'orders', 0, fixtureBatch('order=9'))).toBe(3)
   client.close()
 })
 
@@ -82,7 +81,8 @@ test('a single node refuses a damaged journal, and starts after a repair', async
   await using node = await BrokerProcess.start(fixture.options)
   const client = await connect(node.bootstrapServers)
   const { batches } = fixture.contents.topics.find(({ name }) => name === 'events')!.partitions[0]!
-  expect((await readPartition(client, 'events', 0)).length).toSatisfy((n: number) => n > 0 && n < batches.length)
+  const left = (await readPartition(client, 'events', 0)).filter(({ records }) => records.length > 0)
+  expect(left.length).toSatisfy((n: number) => n > 0 && n < batches.length)
   client.close()
 })
 

@@ -61,8 +61,17 @@ export async function readPartition(
       if (fetchOffset < answer.highWatermark) throw new Error(`Nothing of ${topic}-${partition} at ${fetchOffset}`)
       return batches
     }
-    fetchOffset = last.baseOffset + last.records.length
+    fetchOffset = lastOffsetIn(answer.records!) + 1
   }
+}
+
+/** A batch may cover more offsets than it has records. */
+function lastOffsetIn(bytes: Buffer): number {
+  const view = new BatchView(bytes)
+  let lastOffset = -1
+  for (let at = 0; checkBatch(bytes, at, bytes.length) === 'ok'; at += view.sizeBytes)
+    lastOffset = view.moveTo(bytes, at).lastOffset
+  return lastOffset
 }
 
 function batchesIn(bytes: Buffer): StoredBatch[] {

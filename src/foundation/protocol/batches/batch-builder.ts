@@ -122,3 +122,12 @@ function setNullableBytes(bytes: Buffer, position: number, value: Uint8Array | n
   bytes.set(value, start)
   return start + value.length
 }
+
+/** A batch without records that takes `offsetCount` offsets, like one that compaction has emptied. */
+export function buildEmptyBatch(baseOffset: number, offsetCount: number): Buffer {
+  const batch = buildBatch({ baseOffset, records: [{ timestamp: -1 }] }).subarray(0, batchHeaderBytes)
+  setInt32(batch, 23, offsetCount - 1)
+  const header = { codecId: 0, recordCount: 0, baseTimestamp: -1, maxTimestamp: -1, hasDeleteHorizon: false }
+  new BatchView(batch).stampFiltered({ ...header, sizeBytes: batchHeaderBytes })
+  return batch
+}

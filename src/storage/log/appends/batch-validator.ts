@@ -1,4 +1,4 @@
-import { assert, type Offset } from '../../../foundation/base/index.ts'
+import { assert, isTimeInSeconds, type Offset } from '../../../foundation/base/index.ts'
 import { noRecordLimitBytes, type TopicConfig } from '../../../foundation/config/index.ts'
 import { type Offload, offloadFor } from '../../../foundation/platform/index.ts'
 import {
@@ -112,7 +112,8 @@ function judgeWalk(
   // Some clients send wrong offsets and flaws that Kafka accepts, so they are corrected and not refused.
   const needsCorrection = walk.hasWrongOffsets || walk.flaw?.isTakenByKafka === false
   // In these two cases the walk may have ended early.
-  if (walk.sizeBytes > maxUnpackedBytes && !areTimesLegal) return refused('invalid-timestamp', timeMessage(config))
+  if (walk.sizeBytes > maxUnpackedBytes && !areTimesLegal)
+    return refused('invalid-timestamp', timeMessage(walk, config, nowMs))
   if (walk.sizeBytes > maxUnpackedBytes && needsCorrection) {
     const fault = walk.hasWrongOffsets ? 'wrong offset deltas' : walk.flaw!.text
     return refused(
@@ -244,7 +245,7 @@ function checkRecords(view: BatchView, config: TopicConfig, nowMs: number): Refu
   }
   if (config.timestampType === 'LogAppendTime') return undefined
   if (!isLegalTime(walk.minTimestamp, config, nowMs) || !isLegalTime(walk.maxTimestamp, config, nowMs)) {
-    return illegalTimes(view, view.recordBytes, config, nowMs)
+    return illegalTimes(view, timeMessage(walk, config, nowMs), config, nowMs)
   }
   // The time index must match the records, even if the producer's header is wrong.
   if (view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
@@ -259,11 +260,15 @@ function keyless(view: BatchView, recordBytes: Buffer): Refused {
   }
 }
 
-function illegalTimes(view: BatchView, recordBytes: Buffer, config: TopicConfig, nowMs: number): Refused {
-  const message = timeMessage(config)
+function illegalTimes(view: BatchView, message: string, config: TopicConfig, nowMs: number): Refused {
   return {
     ...refused('invalid-timestamp', message),
-    recordErrors: recordsAtFault(view, recordBytes, message, ({ timestamp }) => !isLegalTime(timestamp, config, nowMs)),
+    recordErrors: recordsAtFault(
+      view,
+      view.recordBytes,
+      message,
+      ({ timestamp }) => !isLegalTime(timestamp, config, nowMs),
+    ),
   }
 }
 
@@ -280,8 +285,13 @@ function areHeaderTimesLegal(view: BatchView, config: TopicConfig, nowMs: number
 
 function isLegalTime(timestamp: number, config: TopicConfig, nowMs: number): boolean {
   if (timestamp === -1) return true
-  if (!Number.isSafeInteger(timestamp)) return false
+  if (!Number.isSafeInteger(timestamp) || isExpiredInSeconds(timestamp, config, nowMs)) return false
   return timestamp >= nowMs - config.timestampBeforeMaxMs && timestamp <= nowMs + config.timestampAfterMaxMs
+}
+
+/** Such a record would be acknowledged, and deleted within minutes. Other old timestamps may be meant, as in a replay. */
+function isExpiredInSeconds(timestamp: number, config: TopicConfig, nowMs: number): boolean {
+  return isTimeInSeconds(timestamp) && config.cleanupPolicy.delete && nowMs - timestamp > config.retentionMs
 }
 
 /** The limits of `isLegalTime`, for a worker. */
@@ -290,7 +300,15 @@ function legalTimesOf(config: TopicConfig, nowMs: number): [min: number, max: nu
   return [nowMs - config.timestampBeforeMaxMs, nowMs + config.timestampAfterMaxMs]
 }
 
-function timeMessage({ timestampBeforeMaxMs: beforeMs, timestampAfterMaxMs: afterMs }: TopicConfig): string {
+function timeMessage(
+  { minTimestamp, maxTimestamp }: { readonly minTimestamp: number; readonly maxTimestamp: number },
+  config: TopicConfig,
+  nowMs: number,
+): string {
+  const inSeconds = [minTimestamp, maxTimestamp].find((each) => isExpiredInSeconds(each, config, nowMs))
+  if (inSeconds !== undefined)
+    return `Timestamp ${inSeconds} seems to be in seconds, so retention would delete the record at once. Send milliseconds, or give the topic message.timestamp.type=LogAppendTime or retention.ms=-1`
+  const { timestampBeforeMaxMs: beforeMs, timestampAfterMaxMs: afterMs } = config
   const isLimited = (limitMs: number) => limitMs !== Number.POSITIVE_INFINITY
   const earliest = isLimited(beforeMs) ? `${beforeMs} ms before the broker's time` : -Number.MAX_SAFE_INTEGER
   const latest = isLimited(afterMs) ? `${afterMs} ms after the broker's time` : Number.MAX_SAFE_INTEGER

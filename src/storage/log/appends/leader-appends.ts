@@ -1,6 +1,6 @@
 import type { LeaderEpoch, Offset, ProducerId } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
-import { BatchView, buildMarkerBatch } from '../../../foundation/protocol/index.ts'
+import { BatchView, buildEmptyBatch, buildMarkerBatch } from '../../../foundation/protocol/index.ts'
 import type { CutTransaction } from '../directory/replica-marks.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { StorageError } from '../errors.ts'
@@ -57,6 +57,25 @@ export class LeaderAppends {
     if (validation instanceof Promise) return queue.push(this.#appendWhenValidated(validation, options))
     const result = this.#appendWithRoom(validation, options)
     return result instanceof Promise ? queue.push(result) : result
+  }
+
+  /**
+   * Fills the offsets that a repair has cut off with an empty batch, so that none is used twice. This waits until the log leads:
+   * before that, the batch would make it look longer than a replica that still has the records.
+   */
+  skipCutOffsets(endOffset: Offset, leaderEpoch: LeaderEpoch): void {
+    // A mirror copies the records from its source again.
+    if (this.#log.config.mirror !== undefined) return
+    try {
+      for (let offset = this.#log.logEndOffset; offset < endOffset; offset = this.#log.logEndOffset) {
+        const batch = buildEmptyBatch(offset, Math.min(endOffset - offset, 2 ** 30))
+        new BatchView(batch).stampLeaderEpoch(leaderEpoch)
+        this.#writer.appendChecked(batch, batch.length)
+      }
+    } catch (error) {
+      // The directory reports its own fault. The log that it opens next tries again.
+      if (!(error instanceof StorageError)) throw error
+    }
   }
 
   /** Appends the markers that a repair or a start has cut off, before a producer's next transaction can take over their records. */

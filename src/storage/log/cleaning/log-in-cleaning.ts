@@ -16,6 +16,7 @@ interface CleanedLog
   readonly host: LogHost
   readonly recoveryPoint: Offset
   readonly isRetentionPaused: boolean
+  leavingSegmentCount: number
   exclusive(work: () => Promise<void>): Promise<void>
 }
 
@@ -57,16 +58,22 @@ export function logInCleaning(log: CleanedLog, parts: LogParts, signal: AbortSig
     },
     deletionsKeptFrom: () => deletionWatch()?.keptFrom() ?? Number.POSITIVE_INFINITY,
     replaceSegments: async (old, cleaned, deletionsEnd) => {
-      await log.exclusive(async () => {
-        if (signal.aborted) return
-        // The cleaned segment takes the file name of an old one.
-        await journaled.fenced(async () => {
-          if (log.isRetentionPaused) turn.abort()
+      log.leavingSegmentCount = old.length
+      try {
+        await log.host.checkpoints.saveSegmentCounts()
+        await log.exclusive(async () => {
           if (signal.aborted) return
-          const onRemoving = () => deletionWatch()?.onRemoved(deletionsEnd)
-          if (!(await remover.compact(old, cleaned, log.config.fileDeleteDelayMs, onRemoving))) turn.abort()
+          // The cleaned segment takes the file name of an old one.
+          await journaled.fenced(async () => {
+            if (log.isRetentionPaused) turn.abort()
+            if (signal.aborted) return
+            const onRemoving = () => deletionWatch()?.onRemoved(deletionsEnd)
+            if (!(await remover.compact(old, cleaned, log.config.fileDeleteDelayMs, onRemoving))) turn.abort()
+          })
         })
-      })
+      } finally {
+        log.leavingSegmentCount = 0
+      }
       signal.throwIfAborted()
     },
   }

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { Coalesced, type Offset } from '../../../foundation/base/index.ts'
 import type { LogEnvironment } from '../environment.ts'
+import { minSegmentCountOf } from '../integrity/removed-segments.ts'
 import type { SyncNotes } from '../integrity/sync-notes.ts'
 import { type DirectoryFiles, ownsEntry } from '../log-share.ts'
 import { cleanerFile, highWatermarkFile, linesInTurns, logStartFile, recoveryPointFile } from './checkpoint-files.ts'
@@ -92,6 +93,7 @@ export class Checkpoints {
     for (const [name, { log, topicId, isConfigured }] of replicas.allOpened()) {
       if (log.hasFiles) marks.noteTopicId(name, topicId)
       if (log.flushedOffset > log.lastMarkerOffset) marks.settleCutTransactions(name, log.lastStableOffset)
+      marks.settleCutEnd(name, log.flushedOffset)
       if (!isConfigured) continue
       if (log.hasFiles) marks.noteGaps(name, mayCopyGaps(log.config))
       const uploadedOffset = log.usedTiering?.uploadedEndOffset ?? -1
@@ -99,6 +101,18 @@ export class Checkpoints {
       if (uploadedOffset > 0 || log.usedTiering?.hasHistory !== true) marks.noteUploaded(name, uploadedOffset)
     }
     await marks.save()
+  }
+
+  async saveSegmentCounts(): Promise<void> {
+    const { replicas, marks } = this.#options
+    let hasCounts = false
+    for (const [name, { log }] of replicas.allOpened()) {
+      const own = marks.get(name)
+      const count = minSegmentCountOf(log, own)
+      hasCounts ||= (count ?? own.segmentCount) !== undefined
+      if (count !== own.segmentCount) marks.noteSegmentCount(name, count)
+    }
+    if (hasCounts) await marks.save()
   }
 
   /** The sum changes whenever an offset rises. Lowering an offset saves a checkpoint anyway. */
@@ -117,6 +131,8 @@ export class Checkpoints {
         const isUnverified = file === logStartFile && stored.isLogStartUnverified === true
         if (offset >= 0) byName.set(name, { offset, topicId: isUnverified ? undefined : topicId })
       }
+      // A lower recovery point or a higher log start is stored before segments go. So their lower bounds must be stored by then.
+      await this.saveSegmentCounts()
       const lines = await linesInTurns(environment.platform.timers, byName, textOfLine)
       await files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, lines)
     }

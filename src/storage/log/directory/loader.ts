@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import { forEachBounded, type LeaderEpoch, type Offset, type Uuid } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
-import { isDiskFull } from '../../../foundation/platform/index.ts'
+import { isDiskFull, replaceFile } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import type { LogEnvironment, LogHost } from '../environment.ts'
 import { isDamage, JournalLossError, RemovedFilesError, StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
 import { type LogEnd, lastBatchIn } from '../integrity/last-batch.ts'
+import { minSegmentCountOf } from '../integrity/removed-segments.ts'
 import type { Journal } from '../journal/journal.ts'
 import { LocalLog } from '../local-log.ts'
 import { ownsEntry } from '../log-share.ts'
@@ -15,7 +16,12 @@ import { countingDown } from '../probe.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { FolderRemover } from '../removal/folder-remover.ts'
 import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
-import { logStartFile, readPartitionMetadata } from './checkpoint-files.ts'
+import {
+  logStartFile,
+  partitionMetadataFile,
+  partitionMetadataText,
+  readPartitionMetadata,
+} from './checkpoint-files.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
 import { type CheckpointedOffsets, type KnownOffsets, knownOffsetsOf } from './known-offsets.ts'
 import type { CutTransaction, DoubtReason, ReplicaMarks } from './replica-marks.ts'
@@ -96,11 +102,24 @@ export class Loader {
     const { replicas, defaultConfig: config } = this.#options
     const unknown = { recoveryPoint: 0, logStartOffset: -1, highWatermark: -1, cleanedOffset: -1, config }
     const hintFor = (name: string) => (before.has(name) ? hintOf(before.get(name)!) : unknown)
+    for (const [name, log] of before) if (log.hasFiles) await this.#restoreTopicId(name, log.topicId)
     await this.#loadAll(false, (name) => before.get(name)?.hasFiles === true, [], hintFor)
     for (const [name, log] of before) {
       if (replicas.stateOf(name) === 'reopening') this.create(name, log.topicId, log.config)
       await this.#failIfShorter(name, log)
     }
+  }
+
+  /** A log with a flipped bit in its id would be set aside as another topic's, and an empty one would be elected in its place. */
+  async #restoreTopicId(name: string, topicId: Uuid): Promise<void> {
+    const { environment, logger, directory } = this.#options
+    const { files } = environment.platform
+    const path = join(directory.path, name)
+    // The load reports a file that cannot be read.
+    const stored = await readPartitionMetadata(files, path).catch(() => undefined)
+    if (stored === undefined || stored === topicId) return
+    await replaceFile(files, path, partitionMetadataFile, partitionMetadataText(topicId))
+    logger.warn({ partition: name, stored, topicId }, 'topic id restored, because it has changed on the disk')
   }
 
   /**
@@ -254,8 +273,8 @@ export class Loader {
     const options = { ...hint, environment, directory, isClean, checkFrom, skipsSyncs, segmentRecords, doubt, noteCut }
     const loaded = await loadPartition(options)
     marks.endCheck(name)
-    marks.noteSegmentCount(name, undefined)
-    this.#open(name, topicId, loaded, hint.config, hint.cleanedOffset)
+    const { log } = this.#open(name, topicId, loaded, hint.config, hint.cleanedOffset)
+    marks.noteSegmentCount(name, minSegmentCountOf(log, marks.get(name)))
   }
 
   /** A disk without room for the marks is in doubt as a whole. */

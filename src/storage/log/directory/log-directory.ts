@@ -41,7 +41,7 @@ import { Checkpoints } from './checkpoints.ts'
 import { brokerEpochOf, directoryFiles } from './directory-files.ts'
 import { hintOf, Loader, maxConcurrentLogs } from './loader.ts'
 import { MoveNotes } from './moving/move-notes.ts'
-import { type Assignment, type CutTransaction, ReplicaMarks } from './replica-marks.ts'
+import { type Assignment, type CutTransaction, type Marks, ReplicaMarks } from './replica-marks.ts'
 import { type FaultyReplica, type OpenReplica, Replicas, type ReplicaView } from './replicas.ts'
 import { StrayFolders } from './stray-folders.ts'
 
@@ -258,6 +258,7 @@ export class LogDirectory implements LogHost {
       isLogStartUnverified: fault.offsets.isLogStartUnverified,
     }
     this.marks.doubt(name, 'damaged')
+    this.marks.noteSegmentCount(name, undefined)
     if (end !== undefined) this.marks.noteCutTransactions(name, await this.#transactionsAt(name, fault, end))
     await this.marks.save()
     const hasFolder = (await this.#environment.platform.files.kindOf(join(this.path, name))) !== undefined
@@ -265,7 +266,6 @@ export class LogDirectory implements LogHost {
     if (end === undefined) this.#replicas.remove(name)
     else this.#replicas.fail(name, { ...fault, offsets })
     this.marks.endCheck(name)
-    this.marks.noteSegmentCount(name, undefined)
     await this.marks.save()
     await this.checkpoints.saveAll()
     if (end !== undefined) await this.reload(name)
@@ -295,12 +295,12 @@ export class LogDirectory implements LogHost {
     return await transactionsAtCut({ log, buffers, found, isTorn: false }, this.#logger)
   }
 
-  cutTransactionsOf(name: string): readonly CutTransaction[] | undefined {
-    return this.marks.get(name).cutTransactions
+  cutOf(name: string): Pick<Marks, 'cutTransactions' | 'cutEndOffset'> {
+    return this.marks.get(name)
   }
 
   forgetCutTransactions(name: string, which: 'guessed' | 'all'): boolean {
-    const noted = this.cutTransactionsOf(name) ?? []
+    const noted = this.cutOf(name).cutTransactions ?? []
     const kept = which === 'all' ? [] : noted.filter(({ result }) => result !== 'unknown')
     if (kept.length < noted.length) {
       this.marks.forgetCutTransactions(name, kept)

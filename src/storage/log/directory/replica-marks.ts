@@ -29,12 +29,14 @@ export interface Marks {
   readonly mayHaveGaps?: boolean | undefined
   /** The store has the records below this offset, as far as this replica last knew. */
   readonly uploadedOffset?: Offset | undefined
-  /** The log's segments with records at a clean stop. The next load removes it. See `integrity/removed-segments.ts`. */
+  /** The log's segments with records at a clean stop, and else a lower bound. See `integrity/removed-segments.ts`. */
   readonly segmentCount?: number | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
   /** The log ends these when it leads, if they are still open. An earlier release drops the mark. */
   readonly cutTransactions?: readonly CutTransaction[] | undefined
+  /** The log's end before a repair. A leader goes on from there, or groups would skip new records. An earlier release drops it. */
+  readonly cutEndOffset?: Offset | undefined
   /** See `LogManager.noteAssigned`. An earlier release drops it when it stores the marks. */
   readonly assignment?: Assignment | undefined
 }
@@ -161,6 +163,14 @@ export class ReplicaMarks {
     this.#set(name, { cutTransactions: kept.length === 0 ? undefined : kept })
   }
 
+  noteCutEnd(name: string, endOffset: Offset): void {
+    if (endOffset > (this.get(name).cutEndOffset ?? 0)) this.#set(name, { cutEndOffset: endOffset })
+  }
+
+  settleCutEnd(name: string, flushedOffset: Offset): void {
+    if (flushedOffset >= (this.get(name).cutEndOffset ?? Infinity)) this.#set(name, { cutEndOffset: undefined })
+  }
+
   /** Must be durable before the log acknowledges a record that it hasn't synced. */
   beginUnsynced(name: string): void {
     this.#set(name, { isUnsynced: true })
@@ -203,7 +213,12 @@ export class ReplicaMarks {
 
   /** The upload, the scrub and the repair were those of another log of this name. */
   forgetProgress(name: string): void {
-    this.#set(name, { uploadedOffset: undefined, scrubbedMs: undefined, cutTransactions: undefined })
+    this.#set(name, {
+      uploadedOffset: undefined,
+      scrubbedMs: undefined,
+      cutTransactions: undefined,
+      cutEndOffset: undefined,
+    })
   }
 
   // Replicas that come and go
@@ -282,12 +297,13 @@ function textOf(marks: Marks): string {
   add('scrubbed', marks.scrubbedMs)
   add('uploaded', marks.uploadedOffset)
   add('ending', marks.cutTransactions?.map((each) => `${each.producerId}@${each.firstOffset}@${each.result}`).join(','))
+  add('resumes', marks.cutEndOffset)
   add('assigned', assignment && `${assignment.topicId}@${assignment.position}@${assignment.leaderEpoch}`)
   return fields.join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, held, gap, sparse, segments, scrubbed, uploaded, ending, assigned } =
+  const { id, doubt, unsynced, damaged, held, gap, sparse, segments, scrubbed, uploaded, ending, resumes, assigned } =
     Object.fromEntries(fields.map((field) => field.split('=')))
   const [topicId, position, epoch = -1] = assigned?.split('@') ?? []
   return {
@@ -302,6 +318,7 @@ function marksOf(fields: readonly string[]): Marks {
     segmentCount: segments === undefined ? undefined : Number(segments),
     uploadedOffset: uploaded === undefined ? undefined : Number(uploaded),
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
+    cutEndOffset: resumes === undefined ? undefined : Number(resumes),
     cutTransactions: ending?.split(',').map(cutTransactionOf),
   }
 }

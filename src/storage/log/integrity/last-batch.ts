@@ -7,6 +7,8 @@ import type { LogEnvironment } from '../environment.ts'
 import { scanBatches } from '../segments/batch-scan.ts'
 import { PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 
+type Environment = Pick<LogEnvironment, 'platform' | 'buffers'>
+
 export interface LogEnd {
   /** Exclusive. */
   readonly endOffset: Offset
@@ -38,13 +40,13 @@ export async function lastBatchIn(environment: LogEnvironment, directory: string
   return isTorn ? 'unknown' : 'none'
 }
 
-export async function lastBatchOf(environment: LogEnvironment, path: string): Promise<FoundEnd> {
+export async function lastBatchOf(environment: Environment, path: string): Promise<FoundEnd> {
   const found = await scanFile(environment, path)
   return found === 'garbage' ? 'unknown' : found
 }
 
 /** 'garbage': the file has bytes, but no batch. */
-async function scanFile({ platform, buffers }: LogEnvironment, path: string): Promise<FoundEnd | 'garbage'> {
+async function scanFile({ platform, buffers }: Environment, path: string): Promise<FoundEnd | 'garbage'> {
   let [endOffset, previousEndOffset, leaderEpoch] = [-1, -1, -1 as LeaderEpoch]
   const visit = (batch: BatchView) => {
     ;[previousEndOffset, endOffset, leaderEpoch] = [endOffset, batch.lastOffset + 1, batch.leaderEpoch as LeaderEpoch]

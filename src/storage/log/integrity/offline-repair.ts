@@ -18,11 +18,12 @@ import { readOffsets, writeOffsets } from '../directory/offset-checkpoints.ts'
 import { ReplicaMarks } from '../directory/replica-marks.ts'
 import { type JournaledPartition, readJournal } from '../journal/replay.ts'
 import { parsePartitionName, removeOwnFile, renameOwn } from '../own-files.ts'
-import { segmentFileName } from '../segments/partition-files.ts'
+import { PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 import { ReadBuffers } from '../segments/read-buffers.ts'
 import { cleanedSuffix, finishReplacements } from '../segments/segment-replacement.ts'
 import { copyEnd, cutPartition } from './cut-records.ts'
 import { type GapMarker, gapMarkerBatches } from './gap-markers.ts'
+import { lastBatchOf } from './last-batch.ts'
 import { ifDamaged, type PartitionRepair, planPartition, type RepairChoices } from './partition-plan.ts'
 import { correctEpoch } from './wrong-epochs.ts'
 
@@ -128,6 +129,7 @@ export async function executeRepair(
       }
       const { partition, end } = repair
       marks.noteCutTransactions(partition, repair.transactions)
+      marks.noteCutEnd(partition, Math.max(repair.syncedOffset, await endBeforeCut(environment, directory, partition)))
       marks.noteSegmentCount(partition, undefined)
       await marks.save()
       const hasRest = end !== null && repair.cutBytes > 0
@@ -142,6 +144,16 @@ export async function executeRepair(
   } finally {
     await lock.release()
   }
+}
+
+/** As far as the files show it. After a crash the checkpoints lag behind, and damage may hide the last batch. */
+async function endBeforeCut(environment: Parameters<typeof lastBatchOf>[0], directory: string, name: string) {
+  const { files } = environment.platform
+  const highWatermark = (await readOffsets(files, directory, highWatermarkFile)).get(name)?.offset ?? 0
+  const baseOffset = (await PartitionFiles.list(files, join(directory, name))).segments.at(-1)
+  if (baseOffset === undefined) return highWatermark
+  const last = await lastBatchOf(environment, join(directory, name, segmentFileName(baseOffset, 'log')))
+  return Math.max(highWatermark, baseOffset, typeof last === 'string' ? 0 : last.endOffset)
 }
 
 /** A damaged file counts as empty, because the repair removes it. */

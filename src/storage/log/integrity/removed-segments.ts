@@ -3,11 +3,12 @@
  *
  * - The oldest ones: every real removal stores the log start first. So the first segment must not begin above the stored start.
  * - One in the middle: a new segment begins at the log end, so only compaction leaves a gap between two segments. A clean stop notes
- *   the number of segments. If that differs or is missing, the end of each segment is read. After a crash, the gaps of a log that
- *   may have been compacted prove nothing.
+ *   the number of segments. If that differs or is missing, the end of each segment is read. The gaps of a log that may have been
+ *   compacted prove nothing by themselves, so such a log keeps a lower bound of that number while it runs.
  * - The newest ones are not looked for here. The log then ends below its recovery point, which is damage.
  */
 import type { Offset } from '../../../foundation/base/index.ts'
+import type { Marks } from '../directory/replica-marks.ts'
 import type { RemovedRange } from '../errors.ts'
 import type { SegmentRecords } from '../load-options.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -18,6 +19,26 @@ export function countSegments(segments: readonly Segment[], localStartOffset: Of
   return segments.filter(
     ({ sizeBytes }, i) => sizeBytes > 0 && (segments[i + 1]?.baseOffset ?? Infinity) > localStartOffset,
   ).length
+}
+
+/** The `LocalLog` whose segments are counted. */
+interface OpenLog extends Readonly<Record<'recoveryPoint' | 'localStartOffset' | 'cleanedOffset', Offset>> {
+  readonly segments: readonly Segment[]
+  readonly leavingSegmentCount: number
+  readonly usedTiering: object | undefined
+}
+
+/**
+ * `Marks.segmentCount` of an open log: no crash leaves it fewer segments. Undefined if its gaps show a removal anyway. The start of
+ * a tiered log moves without a checkpoint, so it has no such bound.
+ */
+export function minSegmentCountOf(log: OpenLog, { mayHaveGaps }: Marks): number | undefined {
+  const { segments, recoveryPoint } = log
+  if (segments.length <= 2 || (mayHaveGaps !== true && log.cleanedOffset < 0) || log.usedTiering) return undefined
+  const synced = segments.filter(({ baseOffset }) => baseOffset < recoveryPoint)
+  const startOffset = log.localStartOffset
+  const isLastDeleted = (segments[synced.length]?.baseOffset ?? Infinity) <= startOffset
+  return isLastDeleted ? 0 : Math.max(0, countSegments(synced, startOffset) - log.leavingSegmentCount)
 }
 
 /** `segments` are those from the local start on. */

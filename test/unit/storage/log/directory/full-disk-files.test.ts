@@ -96,3 +96,13 @@ test('a transaction index that a full disk refused is written at the next try', 
   await stage.run(log.segments[1]!.storeAborted())
   expect(stage.filesWith(/txnindex$/)).toHaveLength(1)
 })
+
+test('a log whose topic id has changed on the disk keeps its records when its full directory opens again', async () => {
+  const stage = await DiskStage.start({ keys: inCluster })
+  await stage.write(await stage.open(oldId), 3)
+  const path = `${directory}/orders-0/partition.metadata`
+  stage.put(path, `${stage.bytesOf(path)}`.replace(oldId, `c${oldId.slice(1)}`))
+  fillDisk(stage)()
+  await stage.untilOnline()
+  expect(await stage.countRecords(await stage.open(oldId))).toBe(3)
+})

@@ -60,7 +60,9 @@ test('a replica appends a cut marker only when it leads, and remembers it until 
   const stage = await stoppedAfter([data('first'), plain(), marker('abort')], 'stop')
   stage.disk.flipBit(fileOf(0), data('first').length + 65)
   await repair(stage)
-  expect(`${stage.bytesOf(`${directory}/replica-marks-checkpoint`)}`).toMatch(/^orders 0 .*ending=7@0@abort$/m)
+  expect(`${stage.bytesOf(`${directory}/replica-marks-checkpoint`)}`).toMatch(
+    /^orders 0 .*ending=7@0@abort resumes=3$/m,
+  )
   await stage.start()
   expect((await stage.open(oldId)).logEndOffset).toBe(1)
   await stage.run(stage.logs.close())

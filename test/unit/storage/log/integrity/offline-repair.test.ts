@@ -105,3 +105,17 @@ test('a repair that finds no room for its copy leaves the damage for the next re
   expect(segmentCount()).toBe(4)
   expect(await repair()).toMatchObject([{ action: 'cut', end: { endOffset: 2 } }])
 })
+
+test('a log that leads after a cut uses no offset twice, and one that follows can copy the records again', async () => {
+  host.disk.flipBit(fileOf(15, 'log'), 100)
+  await repair()
+  await start()
+  expect(log.logEndOffset).toBe(15)
+  await stop()
+  await start()
+  log.assignEpochStart(log.latestEpoch)
+  expect(appended(log, batch()).baseOffset).toBe(18)
+  await stop()
+  await start()
+  expect([log.logEndOffset, damaged()]).toEqual([19, []])
+})

@@ -224,7 +224,9 @@ describe('a truncation', () => {
     await node.simulation.run(node.log.noteCleaned(8))
     node.changes.length = 0
     await node.remove({ cause: 'divergence', offset: 6 })
-    expect(node.steps().slice(-3)).toEqual(['cut 4.log', 'store cleaner-offset-checkpoint', epochs])
+    // A compacted log also stores its new count of segments.
+    const marks = 'store replica-marks-checkpoint'
+    expect(node.steps().slice(-4)).toEqual(['cut 4.log', marks, 'store cleaner-offset-checkpoint', epochs])
     expect((await node.afterPowerLoss()).cleanedOffset).toBe(6)
   })
 
