@@ -231,7 +231,7 @@ export class HeapBudget {
     const refusal = isAdmitted
       ? undefined
       : `The broker has no memory for more ${kind} from ${client}. Its largest state is ${this.#largestText()}. ` +
-        `Remove what is unused, or give the broker more memory${this.#options.memory.actual ? ' and raise node.memory.bytes' : ''}`
+        `Remove what is unused${kind === 'groups' ? ', lower offsets.retention.minutes' : ''}, or give the broker more memory${this.#options.memory.actual ? ' and raise node.memory.bytes' : ''}`
     this.#options.onAsked?.(kind, refusal)
     return refusal
   }

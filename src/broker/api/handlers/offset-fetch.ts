@@ -36,6 +36,9 @@ export const offsetFetch = defineApi({
     const asked = groupsOf(request, context)
     const stability = request.requireStable ? { requireStable: true } : {}
     const staleness = request.mayBeStale ? { mayBeStale: true } : {}
+    // The group may be at 0 in a partition that this broker does not know yet, and -1 would make its consumer skip records.
+    if (asked.some((group) => namesNewerPartition(group, context)) && !(await context.services.coordination.catchUp()))
+      return { body: refusedAll(request, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, context.apiVersion) }
     const fetched = await fetchWithinHeap(
       asked.map(({ groupId, topics, member }) => ({
         groupId,
@@ -53,11 +56,13 @@ export const offsetFetch = defineApi({
     if (apiVersion < 8) return { body: singleAnswer(asked[0]!, fetched[0]!, context) }
     return { body: { groups: asked.map((group, i) => groupAnswer(group, fetched[i]!, context)) } }
   },
-  errorResponse(request, errorCode, apiVersion) {
-    if (apiVersion < 8) return refusedSingle(request.topics, errorCode, apiVersion)
-    return { groups: request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode })) }
-  },
+  errorResponse: refusedAll,
 })
+
+function refusedAll(request: OffsetFetchRequest, errorCode: ErrorCode, apiVersion: number): Body {
+  if (apiVersion < 8) return refusedSingle(request.topics, errorCode, apiVersion)
+  return { groups: request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode })) }
+}
 
 type Body = MessageInput<typeof OffsetFetchResponse>
 
@@ -114,6 +119,13 @@ async function fetchWithinHeap(
   } finally {
     heap.release()
   }
+}
+
+function namesNewerPartition({ topics }: AskedGroup, { services }: RequestContext): boolean {
+  return (topics ?? []).some(({ topic = '', partitions }) => {
+    const count = services.coordination.image.topics.byName(topic)?.partitions.length ?? Infinity
+    return partitions.some((partition) => partition >= count)
+  })
 }
 
 function heapBytesOf(groups: readonly FetchedGroup[]): number {

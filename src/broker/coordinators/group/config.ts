@@ -15,6 +15,8 @@ export interface GroupConfig {
   readonly offsetMetadataMaxBytes: number
   /** How long offsets that nobody uses are kept (`offsets.retention.minutes`). */
   readonly offsetsRetentionMs: number
+  /** The same for a topic that a running group has dropped, whose lag would grow until then. Defaults to `offsetsRetentionMs`. */
+  readonly droppedTopicRetentionMs?: number | undefined
   /** Interval between checks for expired offsets (`offsets.retention.check.interval.ms`). */
   readonly offsetsRetentionCheckIntervalMs: number
   /** Without it, the consumer protocol is off. */

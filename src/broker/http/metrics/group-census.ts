@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { MetadataImage } from '../../../control-plane/metadata/index.ts'
 import { zeroUuid } from '../../../foundation/base/index.ts'
 import type { Pacer } from '../../../foundation/platform/index.ts'
-import type { GroupState, GroupType } from '../../coordinators/group/index.ts'
+import type { GroupCoordinator, GroupState, GroupType } from '../../coordinators/group/index.ts'
 import type { NodeView } from '../../node/index.ts'
 import type { Ends } from './end-offsets.ts'
 import { maxNamedRows } from './partition-census.ts'
@@ -22,7 +22,11 @@ interface Commits {
   readonly offsets: number[]
 }
 
+type CountedGroup = ReturnType<GroupCoordinator['groups']> extends Iterable<infer Each> ? Each : never
+
 const maxGroupIdLength = 255
+/** Consumer groups without members that get series. */
+const maxIdleGroups = 5000
 
 /** The groups that this broker coordinates, and their lag. Call `take`, fill in `ends`, then call `computeLag`. */
 export class GroupCensus {
@@ -45,6 +49,7 @@ export class GroupCensus {
   unknownLags = 0
   omittedGroups = 0
   omittedOffsets = 0
+  #listedOffsetCount = 0
   readonly #commits: Commits[] = []
   readonly #counts: Record<GroupType, Partial<Record<GroupState, number>>> = { classic: {}, consumer: {}, share: {} }
 
@@ -56,41 +61,55 @@ export class GroupCensus {
 
   /** Copies the offsets. The ends are read afterwards, so that no offset is newer than its end. */
   async take(node: NodeView, image: MetadataImage, speaksForCluster: boolean, pacer: Pacer): Promise<void> {
-    for (const { groupId, type, state, members, offsets } of node.instruments.groups?.groups() ?? []) {
+    const idle: { readonly group: CountedGroup; readonly committedMs: number }[] = []
+    for (const group of node.instruments.groups?.groups() ?? []) {
       if (pacer.isSpent) await pacer.nextTurn()
+      const { type, state, members, offsets } = group
       this.groupCount++
       this.states[state]++
       this.#counts[type][state] = this.countOf(type, state) + 1
       this.offsetCount += offsets.size
       if (!speaksForCluster) continue
-      const rowCount = this.groups.length + this.shareGroups.length
-      if (rowCount >= maxNamedRows || this.#commits.length + offsets.byTopic.size > maxNamedRows) {
-        this.omittedGroups++
-        continue
+      if (members.size > 0 || type === 'share') await this.#list(group, image, pacer)
+      else idle.push({ group, committedMs: offsets.lastCommitMs })
+    }
+    // One-off group ids gather for a year. The lag that matters is that of a consumer which has stopped lately.
+    if (idle.length > maxIdleGroups) idle.sort((left, right) => right.committedMs - left.committedMs)
+    this.omittedGroups += idle.splice(maxIdleGroups).length
+    for (const { group } of idle) await this.#list(group, image, pacer)
+  }
+
+  async #list({ groupId, type, members, offsets }: CountedGroup, image: MetadataImage, pacer: Pacer): Promise<void> {
+    if (pacer.isSpent) await pacer.nextTurn()
+    const rowCount = this.groups.length + this.shareGroups.length
+    const isFull = rowCount >= maxNamedRows || this.#commits.length + offsets.byTopic.size > maxNamedRows
+    if (isFull) this.omittedGroups++
+    if (isFull && members.size === 0) return
+    if (type === 'share') {
+      const labels = `{${labelPair('sharegroup', shortened(groupId))}} `
+      this.shareGroups.push({ labels, groupId, value: members.size })
+      return
+    }
+    const pair = labelPair('consumergroup', shortened(groupId))
+    this.groups.push({ labels: `{${pair}} `, members: members.size })
+    if (isFull) return
+    this.#listedOffsetCount += offsets.size
+    for (const [name, committed] of offsets.byTopic) {
+      const topic = image.topics.byName(name)
+      if (topic === undefined) continue
+      const ends = this.ends.get(topic) ?? new Map()
+      this.ends.set(topic, ends)
+      const commits: Commits = { pairs: `${pair},${labelPair('topic', name)}`, ends, partitions: [], offsets: [] }
+      const zeros = offsets.addedPartitionsOf(topic).map((each) => [each, { offset: 0, topicId: zeroUuid }] as const)
+      for (const [partition, { offset, topicId }] of [...committed, ...zeros]) {
+        if (pacer.isSpent) await pacer.nextTurn()
+        const isOfTopic = (topicId === zeroUuid || topicId === topic.topicId) && partition in topic.partitions
+        if (offset < 0 || !isOfTopic) continue
+        ends.set(partition, undefined)
+        commits.partitions.push(partition)
+        commits.offsets.push(offset)
       }
-      if (type === 'share') {
-        const labels = `{${labelPair('sharegroup', shortened(groupId))}} `
-        this.shareGroups.push({ labels, groupId, value: members.size })
-        continue
-      }
-      const pair = labelPair('consumergroup', shortened(groupId))
-      this.groups.push({ labels: `{${pair}} `, members: members.size })
-      for (const [name, committed] of offsets.byTopic) {
-        const topic = image.topics.byName(name)
-        if (topic === undefined) continue
-        const ends = this.ends.get(topic) ?? new Map()
-        this.ends.set(topic, ends)
-        const commits: Commits = { pairs: `${pair},${labelPair('topic', name)}`, ends, partitions: [], offsets: [] }
-        for (const [partition, { offset, topicId }] of committed) {
-          if (pacer.isSpent) await pacer.nextTurn()
-          const isOfTopic = (topicId === zeroUuid || topicId === topic.topicId) && partition in topic.partitions
-          if (offset < 0 || !isOfTopic) continue
-          ends.set(partition, undefined)
-          commits.partitions.push(partition)
-          commits.offsets.push(offset)
-        }
-        if (commits.offsets.length > 0) this.#commits.push(commits)
-      }
+      if (commits.offsets.length > 0) this.#commits.push(commits)
     }
   }
 
@@ -106,7 +125,7 @@ export class GroupCensus {
         offsetSum += offset
         if (lag === undefined) this.unknownLags++
         else lagSum = (lagSum ?? 0) + lag
-        if (this.offsetCount > maxPartitions) this.omittedOffsets++
+        if (this.#listedOffsetCount > maxPartitions) this.omittedOffsets++
         else this.byPartition.push({ labels: partitionLabelText(pairs, partition), offset, lag })
       }
       this.byTopic.push({ labels: `{${pairs}} `, offset: offsetSum, lag: lagSum })

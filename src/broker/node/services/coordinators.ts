@@ -154,6 +154,8 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
       groupMaxSize: values.groupMaxSize,
       offsetMetadataMaxBytes: values.offsetMetadataMaxBytes,
       offsetsRetentionMs: values.offsetsRetentionMinutes * 60_000,
+      droppedTopicRetentionMs:
+        config.entries.get('offsets.retention.minutes')?.source === 'default' ? 7 * 86_400_000 : undefined,
       offsetsRetentionCheckIntervalMs: values.offsetsRetentionCheckIntervalMs,
       consumer: {
         isEnabled: values.groupCoordinatorRebalanceProtocols.includes('consumer'),

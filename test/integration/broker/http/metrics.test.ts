@@ -156,6 +156,16 @@ describe('/metrics of one node', () => {
     expect(seen.all('rookery_metrics_omitted')).toEqual([3, 0, 4, 0])
   })
 
+  test('lists only the latest of many groups without members', async () => {
+    const { node, scrape } = await scrapedNode()
+    const ids = Array.from({ length: 5010 }, (_, i) => `once-${i}`)
+    await commit(node, ids, 'orders', [0])
+    await commit(node, ['stopped'], 'orders', [0])
+    const seen = await scrape()
+    const listed = new Set(seen.samples.flatMap(({ labels }) => labels.consumergroup ?? []))
+    expect([listed.size, listed.has('stopped'), seen.sum('rookery_metrics_omitted')]).toEqual([5000, true, 11])
+  })
+
   test('limits the kinds of client software, and drops them with their connections', async () => {
     const { node, scrape } = await scrapedNode()
     const clients: KafkaClient[] = []
@@ -243,6 +253,7 @@ describeWithPeer('openssl', 'a secured cluster', () => {
     const validUntil = new Date(endMs).toISOString().replace(/[-:T]|\.000/g, '')
     const settings = {
       ...standardAuthorizer,
+      'http.hide.names': 'false',
       'super.users': 'User:ops',
       'allow.everyone.if.no.acl.found': 'true',
       'listener.security.protocol.map': 'PLAINTEXT:SASL_SSL,CONTROLLER:SSL',

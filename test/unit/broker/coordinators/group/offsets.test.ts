@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { classicOnly } from '../../../../../src/broker/coordinators/group/context.ts'
 import type { OffsetCommitRequest } from '../../../../../src/broker/coordinators/group/index.ts'
 import { TopicDeletion } from '../../../../../src/broker/coordinators/group/offset-rules.ts'
 import { type Uuid, zeroUuid } from '../../../../../src/foundation/base/index.ts'
@@ -447,4 +448,50 @@ describe('A topic that is deleted', () => {
     while (goOn(bench, deletion) === 'more');
     expect(bench.list()).toHaveLength(6000)
   })
+})
+
+describe("a partition that is added after the group's first commit", () => {
+  function afterGrowth() {
+    const known = { name: 't', topicId, partitions: { length: 2 } }
+    const topics = { byName: () => known, byId: () => known, all: () => [known] }
+    const bench = new Bench({}, { ...classicOnly, topics: () => topics })
+    const commit = () => bench.commit({ topics: [{ ...topic('t', 7), topicId }] })
+    commit()
+    known.partitions.length = 4
+    const offsets = () => {
+      const response = bench.fetchOffsets([{ topic: 't', partitions: [0, 1, 2, 3, 4] }])
+      return response?.ok && response.topics[0]!.partitions.map(({ offset }) => offset)
+    }
+    return { bench, commit, offsets }
+  }
+
+  test('is at 0, unlike an older or a missing one, also after later commits and a reload', () => {
+    const { bench, commit, offsets } = afterGrowth()
+    commit()
+    bench.reload()
+    expect(offsets()).toEqual([7, -1, 0, 0, -1])
+    expect(bench.fetchOffsets()).toMatchObject({
+      topics: [{ partitions: [{ partition: 0 }, { partition: 2, offset: 0 }, { partition: 3, offset: 0 }] }],
+    })
+  })
+
+  test('has no offset after OffsetDelete, and the other added ones stay at 0', () => {
+    const { bench, commit, offsets } = afterGrowth()
+    bench.deleteOffsets('t', 3)
+    expect(offsets()).toEqual([7, -1, 0, -1, -1])
+    commit()
+    bench.reload()
+    expect(offsets()).toEqual([7, -1, 0, -1, -1])
+  })
+})
+
+test('a running group forgets a dropped topic sooner than an empty group forgets its offsets', () => {
+  const bench = new Bench({ droppedTopicRetentionMs: day })
+  for (const groupId of ['g', 'empty']) bench.commit({ groupId })
+  const { ids, generation } = bench.stable(1, reading('other'))
+  for (let ms = 0; ms <= day + offsetsRetentionCheckIntervalMs; ms += sessionMs / 2) {
+    bench.advance(sessionMs / 2)
+    bench.heartbeat(ids[0]!, generation)
+  }
+  expect([bench.offset('g'), bench.offset('empty') >= 0]).toEqual([-1, true])
 })
