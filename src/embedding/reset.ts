@@ -1,9 +1,15 @@
 import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/coordination/index.ts'
-import type { ConfigsImage, MetadataImage, TopicImage } from '../control-plane/metadata/index.ts'
+import {
+  builtInRetention,
+  type ConfigsImage,
+  type MetadataImage,
+  type TopicImage,
+} from '../control-plane/metadata/index.ts'
 import { chunksOf, messageOf, RookeryError, type Uuid } from '../foundation/base/index.ts'
 import {
   isInternalTopic,
   isTieredTopic,
+  scheduleTargetOf,
   schemasTopic,
   tieringGenerationKey,
   topicKeys,
@@ -285,7 +291,9 @@ function stateOf({ name, partitions }: TopicImage, configs: ConfigsImage): Topic
 }
 
 function hasSameShape(left: TopicState, right: TopicState): boolean {
-  return left.partitionCount === right.partitionCount && left.replicationFactor === right.replicationFactor
+  const hasSameSize = left.partitionCount === right.partitionCount && left.replicationFactor === right.replicationFactor
+  // One request cannot end both a schedule and its compaction.
+  return hasSameSize && scheduleTargetOf(left.configs) === scheduleTargetOf(right.configs)
 }
 
 function replacement(
@@ -294,7 +302,12 @@ function replacement(
   changes: Configs,
 ): AlterConfigRequest {
   // A replacement keeps these unless it names them.
-  const kept = resourceType === 'topic' ? [...topicStateKeys, topicKeys.schedulePaused.name] : []
+  const retentionKeys = [...builtInRetention.keys()]
+  const kept = {
+    topic: [...topicStateKeys, topicKeys.schedulePaused.name, ...retentionKeys],
+    broker: retentionKeys.map((key) => `log.${key}`),
+    group: [],
+  }[resourceType]
   const removals = kept.map((key) => [key, null] as const)
   return {
     resourceType,

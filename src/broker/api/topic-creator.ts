@@ -55,7 +55,7 @@ export class TopicCreator {
   }
 
   /**
-   * Gives an internal topic its own settings if a client created it without compaction. Retention would delete live state.
+   * Gives an internal topic its own settings if an earlier release let a client create it without compaction. Retention would delete live state.
    * Resolves with false if the controller refuses, and rejects if it does not answer.
    */
   async ensureCompacted(name: string): Promise<boolean> {
@@ -67,6 +67,17 @@ export class TopicCreator {
       { timeoutMs: createTimeoutMs },
     )
     return results.every(({ ok }) => ok)
+  }
+
+  /** A client's request for an internal topic gets that topic's settings where it names none, and its compaction in any case. */
+  withOwnSettings(asked: CreateTopicRequest): CreateTopicRequest {
+    if (!isInternalTopic(asked.name)) return asked
+    const own = this.#requestFor(asked.name)
+    const configs = new Map([...own.configs, ...asked.configs, ['cleanup.policy', 'compact']])
+    if (asked.assignments !== undefined) return { ...asked, configs }
+    const partitionCount = asked.partitionCount === -1 ? own.partitionCount : asked.partitionCount
+    const replicationFactor = asked.replicationFactor === -1 ? own.replicationFactor : asked.replicationFactor
+    return { ...asked, partitionCount, replicationFactor, configs }
   }
 
   async #outcome(name: string): Promise<EnsuredTopic> {

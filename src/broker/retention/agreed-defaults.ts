@@ -1,24 +1,25 @@
 /**
  * A leader's retention deletes on all replicas, so one broker's settings file must not shorten it. The brokers note their static
  * limits in the metadata, and each uses the majority's if its own is shorter. They note `log.cleanup.policy` too, since a broker
- * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are. `votes.ts` has the rules.
+ * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are. `retention-votes.ts` has the rules.
  */
 
 import type { Coordination } from '../../control-plane/coordination/index.ts'
-import { type MetadataImage, retentionResource } from '../../control-plane/metadata/index.ts'
+import {
+  agreedAmong,
+  builtInRetention,
+  type MetadataImage,
+  noteChanges,
+  overruledValue,
+  removesMore,
+  retentionResource,
+  saferValue,
+  votesOf,
+} from '../../control-plane/metadata/index.ts'
 import { type BrokerCondition, messageOf } from '../../foundation/base/index.ts'
 import type { ParsedConfig } from '../../foundation/config/index.ts'
 import type { Timer, Timers } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
-import {
-  agreedAmong,
-  builtInRetention,
-  noteChanges,
-  overruledValue,
-  removesMore,
-  saferValue,
-  votesOf,
-} from './votes.ts'
 
 const retryMs = 10_000
 const nextNoteMs = 200

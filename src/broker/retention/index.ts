@@ -4,7 +4,7 @@
  *
  * `keep-reasons.ts` has the table of the reasons to keep records, and answers for one thread. `queue-holds.ts` finds the open
  * jobs. `pause-watch.ts` runs on the first thread, and tells every thread how old the metadata is and whether a disk is nearly
- * full. `agreed-defaults.ts` and `votes.ts` keep one broker's settings file from shortening the retention of the cluster.
+ * full. `agreed-defaults.ts` keeps one broker's settings file from shortening the retention of the cluster.
  *
  * Invariants:
  * - Every rule here only keeps records for longer. None removes a record that the topic's settings keep.

@@ -10,7 +10,8 @@ import { allRefused, alterResources } from '../configs/config-resources.ts'
  * Any broker accepts it for topics, groups and '', the default of all brokers. A broker's own settings must be sent to that
  * broker. Settings missing from the request are removed, so clients read all, change some and write all back. Kafka 4.4
  * never answers a request that names a resource twice; here both entries are refused. Unknown broker keys are refused,
- * whereas Kafka stores them. A topic keeps the keys that hold Rookery's own state.
+ * whereas Kafka stores them. A topic keeps the keys that hold Rookery's own state, and a setting stays if its removal would
+ * delete records.
  */
 export const alterConfigs = defineApi({
   api: apis.AlterConfigs,

@@ -138,7 +138,7 @@ async function hasTopic(topic: string, context: RequestContext): Promise<boolean
   const { topicCreator, log } = context.services
   try {
     const created = await topicCreator.ensure(topic)
-    if (!('reason' in created)) return topic === offsetsTopic || (await topicCreator.ensureCompacted(topic))
+    if (!('reason' in created)) return await topicCreator.ensureCompacted(topic)
     // Another broker's request is creating it: this broker's image will have it in a moment.
     if (created.reason === 'topic-exists') return true
     if (created.reason === 'outage') return false

@@ -1,5 +1,12 @@
 import type { Uuid } from '../../../foundation/base/index.ts'
-import { isSchemaStore, schemaStoreKey, shareStateTopic, transactionsTopic } from '../../../foundation/config/index.ts'
+import {
+  isInternalTopic,
+  isSchemaStore,
+  offsetsTopic,
+  schemaStoreKey,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../../foundation/config/index.ts'
 import {
   hasTransactions,
   type MetadataImage,
@@ -31,6 +38,10 @@ export function deleteTopics(
       const message = `Topic ${topic.name} cannot be deleted: open transactions would never end`
       return { ok: false, reason: 'invalid-request', message }
     }
+    if (topic.name === offsetsTopic && !namesAllTopics(image, requests)) {
+      const message = `Topic ${topic.name} cannot be deleted while other topics stay: every group would lose its offsets. Delete the groups instead`
+      return { ok: false, reason: 'invalid-request', message }
+    }
     if (topic.name === shareStateTopic && (image.features.get(shareVersion.feature) ?? 0) > 0) {
       const message = `Topic ${topic.name} cannot be deleted: share groups would get no more records`
       return { ok: false, reason: 'invalid-request', message }
@@ -48,6 +59,12 @@ export function deleteTopics(
   })
   const records = [...deleted].map((topicId): MetadataRecord => ({ type: 'RemoveTopic', topicId }))
   return { records: context.validateOnly ? [] : withTieringFeature(image, records), response }
+}
+
+/** The teardown of a test deletes all that it has listed. No offset is worth anything afterwards. */
+function namesAllTopics(image: MetadataImage, requests: readonly DeleteTopicRequest[]): boolean {
+  const named = new Set(requests.map((request) => find(image, request)))
+  return [...image.topics.all()].every((topic) => named.has(topic) || isInternalTopic(topic.name))
 }
 
 function find(image: MetadataImage, request: DeleteTopicRequest): TopicImage | undefined {

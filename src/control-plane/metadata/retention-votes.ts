@@ -1,5 +1,5 @@
 /**
- * The rules for the brokers' notes about their static retention settings (see `metadata/retention-notes.ts`).
+ * The rules for the brokers' notes about their static retention settings (see `retention-notes.ts`).
  *
  * A broker votes with the value of its settings file, and the majority's value counts. A broker that arrives with an empty disk
  * is an exception: its file may be a forgotten default. If that file would remove more records than the cluster does, the broker

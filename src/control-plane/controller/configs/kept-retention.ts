@@ -1,0 +1,45 @@
+/**
+ * A request that replaces all settings removes those that it omits, and kafkajs has no other way to change one. An omission must
+ * not delete records, so the compaction and a retention above the inherited one stay until a request names them.
+ */
+import {
+  agreedAmong,
+  builtInRetention,
+  type MetadataImage,
+  removesMore,
+  retentionResource,
+  votesOf,
+} from '../../metadata/index.ts'
+import type { ControllerSettings } from '../decision.ts'
+import type { AlterConfigRequest } from '../requests.ts'
+
+type Resource = Pick<AlterConfigRequest, 'resourceType' | 'resourceName'>
+
+/** The settings of a topic or of brokers whose removal would delete records. */
+export function keptRetentionOf(image: MetadataImage, resource: Resource, settings: ControllerSettings) {
+  const { resourceType, resourceName } = resource
+  const own = image.configs.of(resourceType, resourceName)
+  return [...builtInRetention.keys()].flatMap((key) => {
+    const name = resourceType === 'broker' ? `log.${key}` : key
+    const value = own.get(name)
+    if (value === undefined) return []
+    const isKept =
+      value.includes('compact') ||
+      inheritedValues(image, resource, key, settings).some((inherited) => removesMore(key, inherited, value))
+    return isKept ? [[name, value] as const] : []
+  })
+}
+
+/** The values of a topic key that the brokers would use if the resource had none. */
+function inheritedValues(image: MetadataImage, resource: Resource, key: string, settings: ControllerSettings) {
+  const brokerIds = [...image.cluster.brokers()].map(({ brokerId }) => brokerId)
+  const dynamicOf = (name: string) => image.configs.of('broker', name).get(`log.${key}`)
+  // The file of a controller says nothing about the brokers of a cluster.
+  const votes = votesOf(image.configs.of('broker', retentionResource.resourceName), key, brokerIds)
+  const inFiles =
+    settings.loneTopicDefaults?.get(key) ??
+    (votes.length === 0 ? builtInRetention.get(key)! : agreedAmong(brokerIds.length, key, votes))
+  const ofCluster = dynamicOf('') ?? inFiles
+  if (resource.resourceType === 'broker') return [resource.resourceName === '' ? inFiles : ofCluster]
+  return brokerIds.length === 0 ? [ofCluster] : brokerIds.map((id) => dynamicOf(`${id}`) ?? ofCluster)
+}
