@@ -38,7 +38,7 @@ COPY docker/link-kafka-tools link-kafka-tools
 RUN sh link-kafka-tools
 # The other folders are those of Kafka's images. A new volume takes the owner of the folder that it is mounted on.
 # Group 0 may write, because OpenShift runs an image with that group and any user id.
-RUN install -d -o 10001 -g 0 -m 775 /var/lib/rookery \
+RUN install -d -o 10001 -g 0 -m 770 /var/lib/rookery \
     /var/lib/kafka /var/lib/kafka/data /bitnami /bitnami/kafka /bitnami/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs
 USER 10001:10001
 VOLUME /var/lib/rookery

@@ -47,7 +47,7 @@ export type { HealthCheck, HealthCode, HealthReport } from './monitoring/health.
 export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
 export type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from './services/schema-registry.ts'
 export { startNode } from './start-node.ts'
-export { credentialOf, parseUser, parseUserLines } from './startup/first-users.ts'
+export { credentialOf, parseUser, parseUserLines, requireLoginFor } from './startup/first-users.ts'
 export {
   createDeclaredTopics,
   parseTopicList,

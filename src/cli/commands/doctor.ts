@@ -18,7 +18,7 @@ import { checkWriting } from '../doctor/probe.ts'
 import { checkQueues } from '../doctor/queues.ts'
 import { checkAdvertised, checkBootstrap, checkVersions } from '../doctor/reach.ts'
 import { checkSchedules } from '../doctor/schedules.ts'
-import { checkOpenListeners, checkPermissions, missingOnCluster } from '../doctor/security.ts'
+import { checkMetricNames, checkOpenListeners, checkPermissions, missingOnCluster } from '../doctor/security.ts'
 import { checkTiering } from '../doctor/tiering.ts'
 import { exitCodes } from '../exit.ts'
 import { endWithReader, hasColors, write } from '../terminal/output.ts'
@@ -80,6 +80,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
       if (missing.length === 0)
         await check('replication', async () => checkReplication(cluster, await cluster.allTopics()))
       if (missing.length === 0) await check('login', () => checkOpenListeners(cluster))
+      if (missing.length === 0) await check('login', () => checkMetricNames(cluster))
       if (hasQuorum) await check('schedules', () => checkSchedules(cluster))
       // This asks every broker, so after a failure it would only wait and fail too.
       if (hasQuorum && findings.every(({ status }) => status !== 'fail'))

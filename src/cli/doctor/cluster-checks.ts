@@ -212,7 +212,7 @@ export async function checkReplication(
       warn(
         'replication',
         `${counted(single.length, 'topic has', 'topics have')} one replica: ${names}`,
-        'Losing one disk loses their data: add replicas with `rookery reassign`',
+        `Losing one disk loses their data: add replicas with \`${suggested`rookery topics alter ${single[0]!.name} --replication-factor ${Math.min(3, count)} --execute`}\``,
       ),
     )
   }

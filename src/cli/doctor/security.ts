@@ -88,6 +88,17 @@ export async function checkOpenListeners(cluster: Cluster): Promise<readonly Doc
   return [warn('login', `Other machines can connect to broker ${id} without a login: ${open.join(', ')}`, advice)]
 }
 
+/** A secured broker hides the names by default, and an alert about a series that is missing never fires. */
+export async function checkMetricNames(cluster: Cluster): Promise<readonly DoctorFinding[]> {
+  const id = await reachableBroker(cluster)
+  if (id === undefined) return []
+  const settings = await describeConfigs(cluster, { kind: 'broker', name: `${id}` })
+  const textOf = (name: string) => settings.find(({ key }) => key === name)?.value
+  if (textOf('http.hide.names') !== 'true' || textOf('http.port') === '-1') return []
+  const message = `The metrics of broker ${id} name no topics or groups, so alerts about lag cannot fire`
+  return [warn('login', message, 'Set http.metrics.password, give it to Prometheus, and leave http.hide.names unset')]
+}
+
 /** The operations on the cluster that the doctor needs and this user lacks. */
 export async function missingOnCluster(cluster: Cluster): Promise<readonly Acl['operation'][]> {
   const connection = await cluster.any()

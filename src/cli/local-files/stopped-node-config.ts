@@ -36,6 +36,7 @@ export function stoppedNodeConfig(fileName: string | undefined, overrides: reado
     // The ports of the last start are in the metadata, and a listener on every address makes a rescue take them from there.
     'listeners=PLAINTEXT://localhost:0,CONTROLLER://0.0.0.0:0',
     'controller.listener.names=CONTROLLER',
+    'allow.open.controller.listener=true',
   ]
   return parseConfig({ ...rest, overrides: [...own, ...overrides] })
 }

@@ -60,7 +60,9 @@ export async function readSettings<Config extends ParsedConfig>(
   ]
   const config = await collect(() => parse({ ...configInputOf(fileName), overrides }))
   // Loaded after `parse`, which may size libuv's pool: see thread-pool.ts.
-  const { parseTopicList, parseTopicsFile, parseUser, parseUserLines } = await import('../../broker/node/index.ts')
+  const { parseTopicList, parseTopicsFile, parseUser, parseUserLines, requireLoginFor } = await import(
+    '../../broker/node/index.ts'
+  )
   const topics = [
     ...((await collect(() => topicsFile && parseTopicsFile(readSettingsFile(topicsFile), topicsFile))) || []),
     ...((await collect(() => parseTopicList(process.env.ROOKERY_TOPICS ?? '', 'ROOKERY_TOPICS'))) ?? []),
@@ -73,6 +75,7 @@ export async function readSettings<Config extends ParsedConfig>(
     ...((await collect(() => parseUserLines(process.env.ROOKERY_USERS ?? '', 'ROOKERY_USERS'))) ?? []),
     ...((await collect(() => userTexts.map((text) => parseUser(text, '--user')))) ?? []),
   ]
+  await collect(() => config && requireLoginFor(users, config))
   if (config?.roles.broker === false && topics.length > 0) {
     const message = 'Topics cannot be declared on a node with process.roles=controller: declare them on a broker'
     problems.push({ key: 'process.roles', message })

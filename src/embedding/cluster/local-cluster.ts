@@ -76,6 +76,8 @@ export function clusterNodeConfig(
         'controller.quorum.voters': voters.map((each) => `${each}@${nodeName(each)}:${placeholderPort}`).join(','),
         listeners: listeners.join(','),
         'controller.listener.names': 'CONTROLLER',
+        // The controllers talk within the process.
+        'allow.open.controller.listener': true,
         'log.dirs': logDir,
         'default.replication.factor': Math.min(brokerCount, defaultReplicationFactor),
         'group.initial.rebalance.delay.ms': 0,

@@ -41,7 +41,7 @@ import type { Setting } from './setting.ts'
 import { type ConfigInput, readSources } from './sources.ts'
 import { checkTiering } from './tiering.ts'
 import { type TopicDefaults, topicConfigOf } from './topic-config.ts'
-import { checkContradictions, warningsOf } from './value-checks.ts'
+import { checkContradictions, checkLikelyMistakes } from './value-checks.ts'
 import {
   advertisedListenersOf,
   blankIdleZooKeeperSettings,
@@ -177,16 +177,20 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
   const size = { isAlone: runsAlone, isSingleNode: isSingleNode(given) }
   const sasl = resolveSasl(listeners, size, saslSources)
   if (zookeeper !== undefined) refuseScram(sasl, problems)
+  const listenerTls = tls?.listeners ?? new Map()
+  const peerHosts = [...voters, ...quorumBootstrapServers].map(({ host }) => host)
+  // Another mistake may only make a listener look open.
+  const controllerPeers =
+    runsAlone || problems.length > 0
+      ? undefined
+      : resolveControllerPeers(listeners, listenerTls, { values, hasLogin, peerHosts }, { problems, warnings })
+  if (unreadable.size === 0) checkLikelyMistakes(values, given, { isAlone: runsAlone, nodeId }, { problems, warnings })
   if (problems.length > 0) throw new ConfigError(problems)
 
   const unused = undeclared.filter((key) => !providers.usedKeys.has(key) && !entries.has(key)).sort()
   const configuredDirs = values.logDirs ?? values.logDir
   const metadataLogDir = values.metadataLogDir ?? configuredDirs[0]!
   const topicDefaultTexts = inheritedTopicTexts(entries)
-  const listenerTls = tls?.listeners ?? new Map()
-  const controllerPeers = runsAlone
-    ? undefined
-    : resolveControllerPeers(listeners, listenerTls, { values, hasLogin }, warnings)
   return withAccessSettings(given, {
     values,
     nodeId,
@@ -209,22 +213,33 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     requestMemoryBytes: requestMemoryBytesOf(values),
     entries,
     unused: tls === undefined ? withIdleTls(unused, given) : Object.freeze(unused.filter((key) => !tls.used.has(key))),
-    warnings: Object.freeze([...warnings, ...warningsOf(values, given, runsAlone)]),
+    warnings: Object.freeze(warnings),
     topicDefaultTexts,
     topicDefaults: topicConfigOf(new Map(), topicDefaultTexts),
   })
 }
 
-/** Adds the limits of single listeners, and names the authorizer's keys as unused if there is none. */
+/** Whether any Kafka client needs TLS, a login or a permission. The clients of a controller-only node are other nodes. */
+export function restrictsClients({ roles, listeners, controllerListeners, values }: ParsedConfig): boolean {
+  const served = roles.broker ? listeners : controllerListeners
+  return served.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT') || values.authorizerClassName !== ''
+}
+
+/** Adds the limits of single listeners, and names the authorizer's keys as unused if there is none. Hides names by default where they are secret. */
 function withAccessSettings(given: ReadonlyMap<string, Setting>, config: ParsedConfig): ParsedConfig {
-  const warnings = [...config.warnings]
   const limits = readListenerLimits(config.listeners, given)
   const idle = idleAccessKeys(config.values).filter((key) => given.has(key))
+  const entries = new Map([...config.entries, ...limits])
+  const { values } = config
+  const hideNames = entries.get(brokerKeys.httpHideNames.name)!
+  const isExposed = restrictsClients(config) && !values.httpPassword && !values.httpMetricsPassword
+  const hidesNames = isExposed && !given.has(hideNames.key.name)
+  if (hidesNames) entries.set(hideNames.key.name, { ...hideNames, text: 'true', defaultText: 'true' })
   return Object.freeze({
     ...config,
-    entries: new Map([...config.entries, ...limits]),
+    values: hidesNames ? Object.freeze({ ...values, httpHideNames: true }) : values,
+    entries,
     unused: Object.freeze([...config.unused.filter((key) => !limits.has(key)), ...idle].sort()),
-    warnings: Object.freeze(warnings),
   })
 }
 

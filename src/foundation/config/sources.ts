@@ -39,7 +39,7 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
   for (const setting of readEnvironment(input.env ?? {}, warnings)) add(setting)
   readOverrides(input.overrides ?? [], add, problems)
   const imageLogDirs = input.env?.[imageVariable]
-  if (imageLogDirs) applyImageDefaults(settings, imageLogDirs, warnings)
+  if (imageLogDirs) applyImageDefaults(settings, imageLogDirs, { problems, warnings })
   applyBitnamiSecurity(settings, input, problems)
   return settings
 }

@@ -1,8 +1,8 @@
 import { type ConfigProblem, shortened } from './config-error.ts'
-import { type BrokerValues, brokerKeys, clusterIdPattern } from './keys/broker-keys.ts'
+import { type BrokerValues, brokerKeyByName, brokerKeys, clusterIdPattern } from './keys/broker-keys.ts'
 import type { AnyKey } from './keys/keys.ts'
 import { checkSuperUsers } from './security/access.ts'
-import type { Setting } from './setting.ts'
+import type { Findings, Setting } from './setting.ts'
 
 /** Checks the rules that a key's type and range cannot express. */
 export function checkContradictions(values: BrokerValues, problems: ConfigProblem[]): void {
@@ -71,12 +71,22 @@ export function lockOutsOf(limits: ConnectionLimits): (ConfigProblem & { readonl
   ]
 }
 
-/** Warnings about values that are valid, but probably not meant. */
-export function warningsOf(values: BrokerValues, given: ReadonlyMap<string, Setting>, isAlone: boolean): string[] {
-  const warnings: string[] = []
+/** Values that are valid, but probably not meant. They are refused if records could be lost, and else get a warning. */
+export function checkLikelyMistakes(
+  values: BrokerValues,
+  given: ReadonlyMap<string, Setting>,
+  { isAlone, nodeId }: { readonly isAlone: boolean; readonly nodeId: number },
+  { problems, warnings }: Findings,
+): void {
   if (given.has('zookeeper.connect') && values.coordination === 'raft') {
+    const ignored = 'zookeeper.connect is ignored, since Rookery needs no ZooKeeper'
+    const sign = isAlone ? signOfOtherBrokers(given, nodeId) : undefined
     const effect = isAlone ? '. This node runs alone; controller.quorum.voters makes a cluster of several' : ''
-    warnings.push(`zookeeper.connect is ignored, since Rookery needs no ZooKeeper${effect}`)
+    if (sign === undefined) warnings.push(`${ignored}${effect}`)
+    else {
+      const message = `${ignored}, but ${sign} shows that there are other brokers. Each would be a cluster of its own. Set up a quorum with controller.quorum.voters, or remove zookeeper.connect if this node is meant to run alone`
+      problems.push({ key: 'zookeeper.connect', message })
+    }
   }
   if (given.has(brokerKeys.dataThreads.name) && !values.processRoles.includes('broker')) {
     warnings.push(`data.threads=${values.dataThreads} is ignored: a node without the broker role has no data threads`)
@@ -103,9 +113,23 @@ export function warningsOf(values: BrokerValues, given: ReadonlyMap<string, Sett
     const setting = given.get(key)
     if (setting?.source !== 'file' || !misread.test(setting.text.trim())) continue
     const rule = 'a properties file has no quotes, no comments after a value, and needs \\\\ for a backslash'
-    warnings.push(`${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`)
+    const fault = `${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`
+    if (key === 'broker.rack') warnings.push(fault)
+    else {
+      const remedy = `If the node has run before, its data is in "${setting.text.trim()}". Move it before you correct the line, or name that directory with --override ${key}=…`
+      problems.push({ key, message: `${fault}. ${remedy}` })
+    }
   }
-  return warnings
+}
+
+/** The setting that a file for one broker would not have. ZooKeeper gives a broker without an id one from 1001 on. */
+function signOfOtherBrokers(given: ReadonlyMap<string, Setting>, nodeId: number): string | undefined {
+  const factor = [...given.values()].find(
+    ({ key, text, source }) =>
+      source !== 'default' && brokerKeyByName.has(key) && key.endsWith('.replication.factor') && Number(text) > 1,
+  )
+  if (factor !== undefined) return `${factor.key}=${factor.text.trim()}`
+  return nodeId >= 2 && nodeId <= 999 ? `the id ${nodeId}` : undefined
 }
 
 /** A quoted value, a trailing comment, or a Windows path that lost its backslashes. */

@@ -50,6 +50,7 @@ final class Settings {
         .forEach((name, protocol) -> protocols.put(name.value(), protocol.name));
 
     values.put("cluster.id", node.shared.clusterId());
+    values.put("allow.open.controller.listener", "true");
     values.remove("controller.quorum.bootstrap.servers");
     values.put("controller.quorum.voters", node.cluster.nodes(Node::isController).stream()
         .map(voter -> voter.id + "@localhost:" + node.cluster.portOf(voter.id, controllerListeners.get(0)))

@@ -1,4 +1,3 @@
-import type { ParsedConfig } from '../../../foundation/config/index.ts'
 import type { ClientSecurity, LoopScheduler } from '../../../foundation/network/index.ts'
 import type { Socket } from '../../../foundation/platform/index.ts'
 
@@ -15,10 +14,4 @@ export interface BrokerAccess {
   readonly security: ClientSecurity
   /** Work for the HTTP ports takes turns with the broker's clients. */
   readonly scheduler: LoopScheduler
-}
-
-/** Whether any Kafka client needs TLS, a login or a permission. The clients of a controller-only node are other nodes. */
-export function restrictsClients({ roles, listeners, controllerListeners, values }: ParsedConfig): boolean {
-  const served = roles.broker ? listeners : controllerListeners
-  return served.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT') || values.authorizerClassName !== ''
 }

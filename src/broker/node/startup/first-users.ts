@@ -49,6 +49,18 @@ export function parseUserLines(text: string, source: string): FirstUser[] {
   })
 }
 
+/** Throws `ConfigError` if the operator has given users, and would believe that clients need their passwords. */
+export function requireLoginFor(
+  users: readonly FirstUser[],
+  { listeners, saslListeners, listenerTls }: ParsedConfig,
+): void {
+  const isOpen = listeners.some(({ name }) => listenerTls.get(name)?.config.clientAuth !== 'required')
+  if (users.length === 0 || saslListeners.size > 0 || !isOpen) return
+  const message =
+    'Users are given, but no listener requires a login, so anybody could read and write. Use SASL_SSL or SASL_PLAINTEXT in listeners, or give no users. `rookery users add` creates them ahead of a change of the listeners'
+  throw new ConfigError([{ key: 'listeners', message }])
+}
+
 /**
  * Creates the first users for both SCRAM mechanisms, if the cluster has never had a user. So a restart brings back
  * neither a deleted user nor an old password. Throws `ConfigError`, `CoordinationError`.
@@ -61,9 +73,7 @@ export async function createFirstUsers(coordination: Coordination, options: Firs
     }
     return
   }
-  if (config.roles.broker && config.saslListeners.size === 0) {
-    logger.warn({ advice: 'use SASL_SSL or SASL_PLAINTEXT in listeners' }, 'no listener requires a login')
-  }
+  requireLoginFor(users, config)
   // A controller-only node may get here before the first entry of the metadata log.
   const levelFault = coordination.image.features.size === 0 ? undefined : securityLevelFault(coordination.image)
   if (levelFault === undefined && !coordination.image.security.hasHadUsers) {

@@ -101,7 +101,8 @@ export async function planCluster(
   const inputOf = (id: number, ...lastOverrides: string[]): NodeInput => ({
     file: input.file,
     fileName: input.fileName,
-    defaults: defaultsFor(count),
+    // This command has chosen the controller listener, which only this machine reaches.
+    defaults: { ...defaultsFor(count), 'allow.open.controller.listener': true },
     overrides: [
       ...input.overrides,
       `node.id=${id}`,
@@ -217,7 +218,7 @@ export function claimDirectories({ nodes, directories }: ClusterLayout): void {
   if (ofSingleNode !== undefined) throw new UsageError(`${ofSingleNode} holds the data of a single node: ${remedy}`)
   const directory = directories[0]!
   const marker = join(directory, markerName)
-  mkdirSync(directory, { recursive: true })
+  mkdirSync(directory, { recursive: true, mode: 0o770 })
   if (!existsSync(marker)) {
     const file = openSync(marker, 'wx') // never replaces a file, and follows no link
     writeSync(file, `# Written by rookery start --nodes\nnodes=${nodes.length}\n`)

@@ -1,13 +1,29 @@
-import { elementsOf, protocolsOf, type Setting } from '../setting.ts'
+import { elementsOf, type Findings, protocolsOf, type Setting } from '../setting.ts'
 
 /** Set only by the container image: its default data folder. It also switches on the image's default listeners. */
 export const imageVariable = 'ROOKERY_IMAGE_LOG_DIRS'
+
+const sampleDirectory = /^\/tmp\/(kafka|kraft-(combined|broker|controller))-logs\/?$/
+const isSame = (path: string, other: string) => path.replace(/\/+$/, '') === other
 
 /**
  * Adds the image's data folder and listeners to `settings`. They rank below variables and overrides, but above a mounted
  * file: Kafka's sample files name a folder outside the volume.
  */
-export function applyImageDefaults(settings: Map<string, Setting>, logDirs: string, warnings: string[]): void {
+export function applyImageDefaults(
+  settings: Map<string, Setting>,
+  logDirs: string,
+  { problems, warnings }: Findings,
+): void {
+  const named = settings.get('log.dirs') ?? settings.get('log.dir')
+  if (
+    named?.source === 'file' &&
+    !elementsOf(named).every((path) => isSame(path, logDirs) || sampleDirectory.test(path))
+  ) {
+    // Obeying the file would start a node empty that has run with it before.
+    const message = `${named.key}=${named.text} (${named.location}) would be ignored, and the records would be in ${logDirs}, which may vanish with the container. If the node has run before, move them from there first, and set ROOKERY_LOG_DIRS=${named.text}. Or name ${logDirs} in the file`
+    problems.push({ key: named.key, message })
+  }
   const defaults = { 'log.dirs': logDirs, ...defaultListeners(settings) }
   for (const [key, text] of Object.entries(defaults)) {
     const given = settings.get(key)

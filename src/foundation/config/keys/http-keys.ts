@@ -22,7 +22,7 @@ export const httpKeys = {
   }),
   httpHideNames: boolean('http.hide.names', {
     default: false,
-    doc: 'Leaves the names of topics and groups out of /metrics and /readyz?rolling, with all series that have them. Only Rookery has this key',
+    doc: 'Leaves the names of topics and groups out of /metrics and /readyz?rolling, with all series that have them. True by default on a node with TLS, logins or ACLs whose HTTP port has no password. Only Rookery has this key',
   }),
   httpMetricsMaxPartitions: int('http.metrics.max.partitions', {
     default: 20_000,

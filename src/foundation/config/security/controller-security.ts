@@ -2,7 +2,9 @@
  * Kafka's security settings on the controller listener. It has no ACLs: a peer that it admits can
  * change all metadata.
  */
+import { isLoopback } from '../../base/index.ts'
 import type { TlsConfig } from '../../platform/index.ts'
+import { accessKeys } from '../keys/access-keys.ts'
 import type { BrokerValues } from '../keys/broker-keys.ts'
 import type { Listeners } from '../listeners.ts'
 import type { Findings } from '../setting.ts'
@@ -43,20 +45,48 @@ export function closesControllerListener(
   return !needsPeers
 }
 
-/** Undefined if certificates need not be super users. Warns if that lets clients bypass their restrictions. */
+interface ControllerAccess {
+  readonly values: BrokerValues
+  readonly hasLogin: boolean
+  /** The hosts of the controllers that the settings name. */
+  readonly peerHosts: readonly string[]
+}
+
+/** Undefined if certificates need not be super users. Refuses a listener that lets clients bypass their restrictions. */
 export function resolveControllerPeers(
-  { client, controller: [listener, ...others] }: Listeners,
+  { client, controller: [listener, ...others], controllerSecurity }: Listeners,
   tls: ReadonlyMap<string, ListenerTls>,
-  { values, hasLogin }: { readonly values: BrokerValues; readonly hasLogin: boolean },
-  warnings: string[],
+  { values, hasLogin, peerHosts }: ControllerAccess,
+  { problems, warnings }: Findings,
 ): ControllerPeers | undefined {
-  if (listener === undefined) return undefined
-  const { name, host, port, securityProtocol } = listener
+  const hasAcls = values.authorizerClassName !== ''
+  const hasUsers = client.some(
+    ({ name, securityProtocol }) =>
+      securityProtocol.startsWith('SASL_') || tls.get(name)?.config.clientAuth === 'required',
+  )
+  const refuse = (fault: string, remedy: string) => {
+    if (values.allowOpenControllerListener) return
+    const acceptance = `If only trusted machines reach it, set ${accessKeys.allowOpenControllerListener.name}=true`
+    const message = `${fault} can read and change users and ACLs. ${remedy}. ${acceptance}`
+    problems.push({ key: 'listener.security.protocol.map', message })
+  }
+  // On one machine, only ACLs give a user something to gain there.
+  const refuseOpen = (name: string, hosts: readonly string[]) => {
+    if (hosts.every(isLoopback) ? !(hasAcls && hasUsers) : !(hasAcls || hasUsers)) return
+    const remedy = `Give it a login, or map it to SSL and set ${keyOf(name, 'ssl.client.auth')}=required`
+    refuse(`Clients are restricted, but the listener ${name} is open: anyone who reaches its port`, remedy)
+  }
+  if (listener === undefined) {
+    // The file of a controller without the broker role may not show that clients are restricted.
+    if (controllerSecurity?.protocol === 'PLAINTEXT' && peerHosts.length > 0)
+      refuseOpen(controllerSecurity.name, peerHosts)
+    return undefined
+  }
+  const { name, host, securityProtocol } = listener
   for (const other of others) {
     warnings.push(`The listener ${other.name} stays closed: controllers use only ${name}, with ${securityProtocol}`)
   }
   const { config, principalRules } = tls.get(name) ?? {}
-  const hasAcls = values.authorizerClassName !== ''
   // Under these settings Kafka's controllers must be super users too.
   const needsSuperUsers = !values.allowEveryoneIfNoAclFound && config?.clientAuth !== 'none'
   const replacesLogin = securityProtocol === 'SASL_SSL'
@@ -65,23 +95,12 @@ export function resolveControllerPeers(
     checksNames && principalRules ? { superUsers: superUsersOf(values), principalRules, replacesLogin } : undefined
   if (hasLogin) return peers
   const isOpen = config?.clientAuth !== 'required' && (peers?.superUsers.includes('User:ANONYMOUS') ?? true)
-  const danger = 'can read and change users and ACLs'
-  if (isOpen) {
-    const isSecured = hasAcls || client.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT')
-    if (isSecured && !/^(localhost|::1|127\.[\d.]+)$/.test(host)) {
-      const remedy = `map it to SSL and set ${keyOf(name, 'ssl.client.auth')}=required`
-      warnings.push(
-        `Clients are secured, but the listener ${name} is open: anyone who reaches port ${port} ${danger}; ${remedy}`,
-      )
-    }
-  } else if (hasAcls && peers === undefined) {
+  if (isOpen) refuseOpen(name, [host])
+  else if (hasAcls && peers === undefined) {
     const other = client.find((each) => trustedBy(tls.get(each.name)?.config) === trustedBy(config))
-    if (other !== undefined) {
-      const remedy = `set ${keyOf(name, 'ssl.truststore.location')} to a CA that issues certificates only to nodes`
-      warnings.push(
-        `The listeners ${other.name} and ${name} share a trust store: a client with a certificate ${danger}; ${remedy}`,
-      )
-    }
+    const remedy = `Set ${keyOf(name, 'ssl.truststore.location')} to a CA that issues certificates only to nodes`
+    if (other !== undefined)
+      refuse(`The listeners ${other.name} and ${name} share a trust store: a client with a certificate`, remedy)
   }
   return peers
 }

@@ -2,6 +2,7 @@
 import { shortened } from '../config-error.ts'
 import type { BrokerValues } from '../keys/broker-keys.ts'
 import { type Listeners, securityProtocolsByName } from '../listeners.ts'
+import { schemaRegistryListenerName } from '../schema-registry.ts'
 import type { Findings, Setting } from '../setting.ts'
 
 const none = /^$/
@@ -23,18 +24,21 @@ const plugIns: Readonly<Record<string, RegExp>> = {
 
 /**
  * Refuses a plug-in on a secured node, since ignoring it could admit the wrong clients or requests. A node without
- * any security reports it as unused. Warns of certificates and logins that no listener asks for.
+ * any security reports it as unused. Also refuses a listener's restriction that would keep nobody out.
  */
 export function checkUnenforced(
   values: BrokerValues,
   { client, controllerSecurity }: Listeners,
   given: ReadonlyMap<string, Setting>,
-  { problems, warnings }: Findings,
+  { problems }: Findings,
 ): void {
   const used = [...client.map(({ securityProtocol }) => securityProtocol), controllerSecurity?.protocol ?? 'PLAINTEXT']
   const isSecured = values.authorizerClassName !== '' || used.some((protocol) => protocol !== 'PLAINTEXT')
   const protocols = securityProtocolsByName(values)
-  for (const { key, text, location } of given.values()) {
+  // A controller without the broker role may share the file of the brokers.
+  const isOwn = (name: string) =>
+    client.length === 0 || name === controllerSecurity?.name || client.some((each) => each.name === name)
+  for (const { key, text } of given.values()) {
     const [, listener, name = key] = /^listener\.name\.([^.]+)\.(?:[\w-]+\.(?=sasl\.))?(.*)$/.exec(key) ?? []
     if (isSecured && Object.hasOwn(plugIns, name) && !plugIns[name]!.test(text.trim())) {
       const more = name.startsWith('principal')
@@ -45,21 +49,32 @@ export function checkUnenforced(
         message: `${key}=${shortened(text)}: Rookery cannot load Java classes; remove it${more}`,
       })
     }
-    const needed = layerOf(name, text)
-    if (listener === undefined || needed === undefined) continue
-    const listenerName = listener.toUpperCase()
-    const protocol = protocols.get(listenerName)
-    if (protocol?.includes(needed)) continue
+    const listenerName = listener?.toUpperCase()
+    if (listenerName === undefined || listenerName === schemaRegistryListenerName || !isRestriction(name, text))
+      continue
+    const protocol = isOwn(listenerName) ? protocols.get(listenerName) : undefined
+    if (protocol?.includes(layerOf(name) ?? '')) continue
     const reason =
       protocol === undefined
-        ? `there is no listener ${listenerName}`
-        : `the listener ${listenerName} has the protocol ${protocol}`
-    warnings.push(`${shortened(key)} (${location}) protects nothing: ${reason}`)
+        ? `there is no listener ${listenerName}. Correct the name`
+        : `the listener ${listenerName} has the protocol ${protocol}. Change that in listener.security.protocol.map`
+    problems.push({
+      key,
+      message: `${shortened(key)} protects nothing: ${reason}, or remove the setting`,
+    })
   }
 }
 
+/** True for a setting of a listener that decides who gets in. */
+function isRestriction(name: string, text: string): boolean {
+  if (name === 'ssl.client.auth') return text.trim() === 'required'
+  return /^(ssl\.(truststore|principal|enabled|cipher)\.|sasl\.(?!.*class$)|connections\.max\.reauth|max\.connection)/.test(
+    name,
+  )
+}
+
 /** The part of a security protocol without which a listener's setting keeps nobody out. */
-function layerOf(name: string, text: string): 'SSL' | 'SASL' | undefined {
-  if (name === 'ssl.client.auth') return text.trim() === 'required' ? 'SSL' : undefined
+function layerOf(name: string): 'SSL' | 'SASL' | undefined {
+  if (name === 'ssl.client.auth') return 'SSL'
   return name === 'sasl.jaas.config' ? 'SASL' : undefined
 }

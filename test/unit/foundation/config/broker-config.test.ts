@@ -60,7 +60,7 @@ describe('parseConfig', () => {
   test('takes keys with a listener or provider in their name', () => {
     const names = [
       'listener.name.internal.ssl.keystore.location',
-      'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config',
+      'listener.name.sasl_ssl.scram-sha-256.sasl.login.class',
       'config.providers.vault.class',
     ]
     expect(parseConfig({ file: names.map((name) => `${name}=x`).join('\n') }).unused).toEqual(names.toSorted())

@@ -71,8 +71,8 @@ describe('variables', () => {
   })
 
   test('spell _ as __ and - as ___', () => {
-    expect(parse({ KAFKA_LISTENER_NAME_MY__NET_SCRAM___SHA___256_SASL_JAAS_CONFIG: 'x' }).unused).toEqual([
-      'listener.name.my_net.scram-sha-256.sasl.jaas.config',
+    expect(parse({ KAFKA_LISTENER_NAME_MY__NET_SCRAM___SHA___256_SASL_LOGIN_CLASS: 'x' }).unused).toEqual([
+      'listener.name.my_net.scram-sha-256.sasl.login.class',
     ])
   })
 

@@ -67,9 +67,9 @@ describe('a file written for Kafka', () => {
   })
 
   test.each(['log.dirs="/data"', 'log.dirs=/data # fast disk', 'log.dirs=C:\\kafka\\logs'])(
-    'gets a warning for %s, which Java reads in an unexpected way',
+    'is refused for %s, which Java reads in an unexpected way',
     (line) => {
-      expect(parse(line).warnings).toEqual([expect.stringMatching(/^log.dirs \(server.properties line 1\) is read as/)])
+      expect(() => parse(line)).toThrow(/log.dirs \(server.properties line 1\) is read as .* its data is in /)
     },
   )
 })

@@ -20,6 +20,9 @@ import { isBusy, retryingWhileBusy, retryingWhileBusySync } from './busy-files.t
 import { lockDirectory } from './directory-lock.ts'
 import { checkLockedPath } from './locked-paths.ts'
 
+/** Other users of the machine must not read records. The umask decides about the group, which a container may need. */
+const directoryMode = 0o770
+
 const { O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants
 const openFlags = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, direct: O_RDWR } as const
 const listing = { withFileTypes: true, encoding: 'utf8' } as const
@@ -169,7 +172,7 @@ export class RealFiles implements Files {
 
   makeDirectorySync(path: string): void {
     try {
-      fs.mkdirSync(guarded('make directory', path))
+      fs.mkdirSync(guarded('make directory', path), directoryMode)
     } catch (error) {
       const isThere = systemCodeOf(error) === 'EEXIST' && fs.statSync(path, { throwIfNoEntry: false })?.isDirectory()
       if (isThere !== true) throw failure('make directory', path, error)
@@ -178,7 +181,7 @@ export class RealFiles implements Files {
 
   async #makeOne(folder: string, path: string): Promise<void> {
     try {
-      await call('make directory', path, (done) => fs.mkdir(guarded('make directory', folder), done))
+      await call('make directory', path, (done) => fs.mkdir(guarded('make directory', folder), directoryMode, done))
     } catch (error) {
       const isThere = error instanceof FileError && error.systemCode === 'EEXIST'
       if (!isThere || (await this.stat(folder))?.kind !== 'directory') throw error

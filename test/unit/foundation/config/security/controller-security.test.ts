@@ -60,18 +60,15 @@ describe('with ACLs, and one CA for clients and nodes,', () => {
     })
   })
 
-  test.each([
-    [{}, 1],
-    [{ 'listener.name.controller.ssl.truststore.location': 'nodes.pem' }, 0],
-  ])(
-    'SSL with allow.everyone.if.no.acl.found and %j admits every trusted certificate, with %i warnings',
-    (settings, count) => {
-      const open = { ...shared, ...settings, 'allow.everyone.if.no.acl.found': 'true' }
-      const { controllerPeers, warnings } = parse('IN:SSL,CONTROLLER:SSL', open)
-      expect(controllerPeers).toBeUndefined()
-      expect(warnings.filter((each) => each.includes('share a trust store'))).toHaveLength(count)
-    },
-  )
+  test('SSL with allow.everyone.if.no.acl.found admits every trusted certificate, so it needs a CA of its own', () => {
+    const parseWith = (settings = {}) =>
+      parse('IN:SSL,CONTROLLER:SSL', { ...shared, ...settings, 'allow.everyone.if.no.acl.found': 'true' })
+    expect(() => parseWith()).toThrow('share a trust store')
+    expect(
+      parseWith({ 'listener.name.controller.ssl.truststore.location': 'nodes.pem' }).controllerPeers,
+    ).toBeUndefined()
+    expect(parseWith({ 'allow.open.controller.listener': 'true' }).controllerPeers).toBeUndefined()
+  })
 })
 
 describe('the SASL configuration of the controller listener', () => {

@@ -12,6 +12,7 @@ const listener = { listeners: 'IN://:9092', 'listener.security.protocol.map': 'I
 const plainKey = 'listener.name.in.plain.sasl.jaas.config'
 const complete = loginSettings('IN', 'https://login.example/keys')
 const inCluster = {
+  'allow.open.controller.listener': 'true',
   'process.roles': 'broker',
   'controller.listener.names': 'CONTROLLER',
   'controller.quorum.voters': '9@controller:9093',

@@ -182,17 +182,24 @@ describe('TLS of the listener of controllers', () => {
   })
 
   test.each([
-    ['PLAINTEXT', 'required', 1],
-    ['SSL', 'requested', 1],
-    ['SSL', 'required', 0],
-  ])('as %s with certificates %s beside secured clients gets %i warnings', (protocol, clientAuth, count) => {
-    const { warnings } = parse({
-      ...complete,
-      'listener.security.protocol.map': `PLAINTEXT:SSL,CONTROLLER:${protocol}`,
-      'ssl.client.auth': clientAuth,
-    })
-    expect(warnings.filter((each) => each.includes('CONTROLLER is open'))).toHaveLength(count)
-  })
+    ['PLAINTEXT', 'required', true],
+    ['SSL', 'requested', true],
+    ['SSL', 'required', false],
+  ])(
+    'as %s with certificates %s is refused beside clients with certificates: %s',
+    (protocol, clientAuth, isRefused) => {
+      const parsing = expect(() =>
+        parse({
+          ...complete,
+          'listener.security.protocol.map': `PLAINTEXT:SSL,CONTROLLER:${protocol}`,
+          'listener.name.plaintext.ssl.client.auth': 'required',
+          'ssl.client.auth': clientAuth,
+        }),
+      )
+      if (isRefused) parsing.toThrow('CONTROLLER is open')
+      else parsing.not.toThrow()
+    },
+  )
 })
 
 describe('TLS of client listeners', () => {

@@ -35,16 +35,16 @@ test.each([
   [{ ...withTls, 'listener.name.sll.ssl.client.auth': 'required' }, 'there is no listener SLL'],
   [{ 'listener.name.plaintext.ssl.client.auth': 'required' }, 'the listener PLAINTEXT has the protocol PLAINTEXT'],
   [{ ...withTls, 'listener.name.ssl.plain.sasl.jaas.config': 'secret' }, 'the listener SSL has the protocol SSL'],
-  [
-    {
-      listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093,SECOND://:9094',
-      'controller.listener.names': 'CONTROLLER,SECOND',
-      'controller.quorum.voters': '1@localhost:9093',
-    },
-    'The listener SECOND stays closed',
-  ],
-])('a security or listener setting that takes effect on no listener gets a warning: %j', (overrides, reason) => {
-  const { warnings } = parseConfig({ overrides })
-  expect(warnings).toEqual([expect.stringContaining(reason)])
-  expect(warnings[0]).not.toContain('secret')
+])('a security setting that takes effect on no listener is refused: %j', (overrides, reason) => {
+  expect(() => parseConfig({ overrides })).toThrow(reason)
+  expect(() => parseConfig({ overrides })).not.toThrow('secret')
+})
+
+test('a second controller listener gets a warning', () => {
+  const overrides = {
+    listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093,SECOND://:9094',
+    'controller.listener.names': 'CONTROLLER,SECOND',
+    'controller.quorum.voters': '1@localhost:9093',
+  }
+  expect(parseConfig({ overrides }).warnings).toEqual([expect.stringContaining('The listener SECOND stays closed')])
 })

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { restrictsClients } from '../../../../../src/broker/node/inter-broker/broker-access.ts'
-import { parseConfig } from '../../../../../src/foundation/config/index.ts'
+import { parseConfig, restrictsClients } from '../../../../../src/foundation/config/index.ts'
 
 test.each([
   ['PLAINTEXT', false],
