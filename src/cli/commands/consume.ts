@@ -21,7 +21,6 @@ import { copyHeaders } from '../../foundation/protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
 import { type DataFormat, formatData, parseData, schemaParts } from '../records/data-format.ts'
-import { requireGroupStart } from '../records/group-start.ts'
 import { noteOpenTransactions, OpenTransactions } from '../records/open-transactions.ts'
 import { compilePattern, formatJson, formatText, type PrintedRecord } from '../records/record-text.ts'
 import type { SchemaReading } from '../records/schema-data.ts'
@@ -172,8 +171,8 @@ async function createReading(
   if (options.group !== undefined) {
     if (!('all' in from)) throw new UsageError('--from with partition numbers cannot be used with --group')
     const { group: groupId, commit: commits } = options
-    if (options.from === undefined && !untilEnd) await requireGroupStart(cluster, groupId, topics)
-    return new GroupReader(cluster, { groupId, topics, from: from.all, untilEnd, commits, handlers })
+    const start = options.from === undefined && !untilEnd ? undefined : from.all
+    return new GroupReader(cluster, { groupId, topics, from: start, untilEnd, commits, handlers })
   }
   const topicPartitions = await wantedPartitions(cluster, topics, from, options)
   if (options.last !== undefined) {

@@ -9,7 +9,7 @@ import {
   planReset,
   shiftedReset,
 } from '../../client/engine/index.ts'
-import { counted } from '../../foundation/base/index.ts'
+import { counted, isTimeInSeconds } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'
@@ -41,8 +41,17 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     const resets = shiftBy === undefined ? selected : shifted(groupId, selected, shiftBy)
     const ends = resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag }))
     const beyond = beyondEndText(to, ends)
-    await showAndCommit(cluster, groupId, resets, options, beyond)
+    if (beyond !== undefined && !fitsLongerPartition(to, ends)) throw new UsageError(beyond)
+    if (beyond !== undefined) note(`rookery: ${beyond}`)
+    await showAndCommit(cluster, groupId, resets, options)
   })
+}
+
+/** One offset for all partitions may rightly pass the shorter ones. Any other is a mistake, and would skip every unread record. */
+function fitsLongerPartition(to: Froms, ends: readonly { readonly endOffset: number }[]): boolean {
+  if (!('all' in to) || to.all.kind !== 'offset') return false
+  const { offset } = to.all
+  return !isTimeInSeconds(offset) && ends.some(({ endOffset }) => endOffset >= offset)
 }
 
 function targetOf({ to, shiftBy }: ResetOptions): Froms {
@@ -76,7 +85,6 @@ async function showAndCommit(
   groupId: string,
   offsets: readonly OffsetReset[],
   options: CopyOptions & Pick<ResetOptions, 'shiftBy'>,
-  warning?: string,
 ): Promise<void> {
   const executed = options.execute === true
   if (executed) await applyReset(cluster, groupId, offsets, { isShift: options.shiftBy !== undefined })
@@ -92,6 +100,5 @@ async function showAndCommit(
       offsets,
     ),
   )
-  if (warning !== undefined) note(`rookery: ${warning}`)
   if (!executed) note('Nothing was changed; --execute sets these offsets')
 }

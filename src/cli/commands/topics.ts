@@ -152,12 +152,6 @@ export interface DeleteOptions extends TopicsOptions {
 }
 
 export async function remove(names: readonly string[], options: DeleteOptions): Promise<void> {
-  const { isInternalTopic } = await import('../../foundation/config/index.ts')
-  const internal = names.find(isInternalTopic)
-  if (internal !== undefined)
-    throw new UsageError(
-      `${internal} holds the state of all groups or transactions, so this command does not delete it`,
-    )
   const question = `Delete ${counted(names.length, 'topic')} with all records (${names.join(', ')})?`
   if (options.yes !== true && !(await confirmed(question))) return
   await withCluster(options, async (cluster) => {

@@ -2,7 +2,6 @@ import type { ClusterOptions } from '../../client/engine/index.ts'
 import { createRealPlatform, loadTlsIdentity, TlsError } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { type Properties, readProperties } from '../settings.ts'
-import { note } from '../terminal/output.ts'
 
 export interface TargetOptions {
   readonly bootstrapServer?: string | undefined
@@ -23,11 +22,8 @@ export async function targetOf(options: TargetOptions): Promise<Target> {
   const properties = clientProperties ?? (await readProperties(commandConfig || undefined))
   const settings = properties.size === 0 ? undefined : await parse(properties, commandConfig)
   const inFile = settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '')
-  const given = bootstrapServer ?? inFile
-  // A user who types `--command-config staging.properties` may have forgotten a variable that names production.
-  if (mixesFileAndVariable && inFile !== undefined && given !== inFile) {
-    note(`Warning: using KAFKA_BOOTSTRAP_SERVERS=${given}, and not bootstrap.servers=${inFile} of ${commandConfig}`)
-  }
+  // A user who types `--command-config staging.properties` may have forgotten a variable that names production, so the file wins.
+  const given = mixesFileAndVariable ? (inFile ?? bootstrapServer) : (bootstrapServer ?? inFile)
   const isInImage = given === undefined && Boolean(process.env.ROOKERY_IMAGE_LOG_DIRS)
   const own = isInImage ? (await import('./container-target.ts')).containerTarget(real.network) : undefined
   const addresses = given ?? own?.bootstrapServers ?? 'localhost:9092'

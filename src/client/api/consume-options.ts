@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { isObject, maxTimerMs } from '../../foundation/base/index.ts'
+import { isObject, maxTimerMs, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import {
   check,
   deadLetterTopicOf,
@@ -7,6 +7,7 @@ import {
   isName,
   requireValid,
   retryProblems,
+  type StartOptions,
   unknownNames,
 } from '../engine/index.ts'
 import type { ConsumeBatchesOptions, ConsumeOptions, ReadOptions } from './consume-types.ts'
@@ -89,6 +90,17 @@ export function checkReadOptions(topic: unknown, options: ReadOptions): void {
 
 export function checkStopTimeout(timeoutMs: unknown): void {
   if (timeoutMs !== Number.POSITIVE_INFINITY) requireValid(integerProblems('timeoutMs', timeoutMs, 0, maxTimerMs))
+}
+
+export function startOptionsOf({ group, from, startOffset }: ConsumeOptions): StartOptions {
+  const checked = async (topicPartition: TopicPartition) => {
+    const stored = await startOffset?.(topicPartition)
+    const subject = `The result of startOffset for ${partitionName(topicPartition)}`
+    if (stored !== undefined) requireValid(check(subject, stored, isOffset(stored), 'an offset or undefined'))
+    return stored
+  }
+  const choices = { earliest: "from: 'earliest'", latest: "from: 'latest'" }
+  return { group, from, startOffset: startOffset && checked, choices }
 }
 
 export function isOffset(value: unknown): value is number {

@@ -10,12 +10,25 @@ import {
   type Start,
   Subscription,
 } from '../engine/consumer/index.ts'
-import { ClientError, clientErrorOf, closedError, deadLetterTopicOf, earliest, latest } from '../engine/index.ts'
+import {
+  ClientError,
+  clientErrorOf,
+  closedError,
+  deadLetterTopicOf,
+  earliest,
+  latest,
+  startsOf,
+} from '../engine/index.ts'
 import { TransactionWriter } from '../engine/producer/index.ts'
 import { ensureDeadLetterTopic } from './consume-dead-letters.ts'
 import { type AnyHandler, type ConsumerHost, handlingOf, recordName } from './consume-handling.ts'
-import { type AnyConsumeOptions, type ConsumeCall, checkConsumeOptions, checkStopTimeout } from './consume-options.ts'
-import { startsOf } from './consume-starts.ts'
+import {
+  type AnyConsumeOptions,
+  type ConsumeCall,
+  checkConsumeOptions,
+  checkStopTimeout,
+  startOptionsOf,
+} from './consume-options.ts'
 import type { Consumer, Consuming } from './consume-types.ts'
 import { read } from './read.ts'
 import type { ConsumedRecord } from './record-types.ts'
@@ -104,7 +117,10 @@ async function prepare(host: ConsumerHost, options: AnyConsumeOptions, throwIfAb
   const subscription = new Subscription(cluster, topicsOf(options))
   await cluster.retrying(() => subscription.refresh())
   if (options.deadLetters === true) await ensureDeadLetterTopic(cluster, deadLetterTopicOf(options.group))
-  return { subscription, rangesOf: await startsOf(cluster, subscription, options, { throwIfAborted, onProblem }) }
+  return {
+    subscription,
+    rangesOf: await startsOf(cluster, subscription, startOptionsOf(options), { throwIfAborted, onProblem }),
+  }
 }
 
 /** The engine holds a timer from now on, so it must be run. */
@@ -196,7 +212,9 @@ function topicsOf({ topics, group, deadLetters }: AnyConsumeOptions) {
 function startAfter(loss: LostPositionError, options: AnyConsumeOptions, onProblem: (error: unknown) => void): Start {
   const { group, onLostPosition = 'stop' } = options
   if (onLostPosition === 'stop') {
-    const advice = `To go on, set the option onLostPosition, or run \`${suggested`rookery groups reset-offsets ${group}`}\``
+    const { topic, partition } = loss.topicPartition
+    const reset = suggested`rookery groups reset-offsets ${group} --topic ${topic} --partition ${partition} --to earliest`
+    const advice = `Records that the group has not read may be lost. To go on, set the option onLostPosition, or run \`${reset}\``
     throw new ClientError(loss.code, `${loss.message}. ${advice}`, { cause: loss })
   }
   onProblem(loss)

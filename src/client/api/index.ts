@@ -7,7 +7,7 @@
  *   options.ts       checks the options of `connect`
  *   sending.ts       `send` and `transaction`
  *   new-record.ts    checks a record, and encodes its value
- *   consume.ts       `consume` and `consumeBatches`; consume-*.ts have their options, starts and handler calls
+ *   consume.ts       `consume` and `consumeBatches`; consume-*.ts have their options and handler calls
  *   read.ts          `read`
  *   topics.ts        `createTopic`, `listTopics` and `deleteTopic`
  *   groups.ts        `listGroups`, `groupOffsets` and `resetOffsets`

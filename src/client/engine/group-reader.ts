@@ -1,15 +1,23 @@
-import { messageOf } from '../../foundation/base/index.ts'
+import { messageOf, UsageError } from '../../foundation/base/index.ts'
+import { ClientError } from './client-error.ts'
 import type { Cluster } from './cluster.ts'
 import { located } from './consumer/batches.ts'
-import { GroupConsumer, type LazyRecord, positionAt, Subscription } from './consumer/index.ts'
+import {
+  GroupConsumer,
+  type GroupConsumerOptions,
+  type LazyRecord,
+  positionAt,
+  Subscription,
+} from './consumer/index.ts'
 import { type FetcherHandlers, resumeOffset } from './fetcher.ts'
+import { startsOf } from './group-starts.ts'
 import { type From, startingOffsets } from './starting-offsets.ts'
 
 export interface GroupReaderOptions {
   readonly groupId: string
   readonly topics: readonly string[]
-  /** Starting point in partitions without a committed offset. */
-  readonly from: From
+  /** Starting point in partitions without a committed offset. Undefined: as in the client's `consume`, which skips nothing. */
+  readonly from: From | undefined
   /** Ends when every partition that this member has was read to the end that it had when it was assigned. */
   readonly untilEnd: boolean
   /** False: the group's offsets stay where they are. */
@@ -21,6 +29,7 @@ export interface GroupReaderOptions {
 
 const sessionTimeoutMs = 10_000
 const maxRecords = 10_000
+const onProblem = (error: unknown) => process.emitWarning(messageOf(error))
 
 /** The consumer as the command line uses it: in a classic group, and giving up after the cluster's timeout. */
 export class GroupReader {
@@ -39,8 +48,9 @@ export class GroupReader {
   async run(): Promise<void> {
     const subscription = new Subscription(this.#cluster, this.#options.topics)
     await this.#cluster.retrying(() => subscription.refresh())
+    const rangesOf = await this.#rangesOf(subscription)
     if (this.#isStopped) return
-    this.#consumer = this.#consumerOf(subscription)
+    this.#consumer = this.#consumerOf(subscription, rangesOf)
     this.#consumer.isPaused = false
     this.#running = this.#consumer.run()
     await this.#running
@@ -59,9 +69,27 @@ export class GroupReader {
     await this.#running
   }
 
-  #consumerOf(subscription: Subscription): GroupConsumer {
+  async #rangesOf(subscription: Subscription): Promise<GroupConsumerOptions['rangesOf']> {
+    const { groupId: group, from, untilEnd } = this.#options
+    if (from !== undefined) {
+      return async (topicPartitions) =>
+        (await startingOffsets(this.#cluster, topicPartitions, from)).map(({ nextOffset, endOffset }) => ({
+          start: positionAt(nextOffset),
+          ...(untilEnd && { endOffset }),
+        }))
+    }
+    const choices = { earliest: '--from beginning', latest: '--from latest' }
+    const caller = { throwIfAborted() {}, onProblem }
+    return await startsOf(this.#cluster, subscription, { group, choices }, caller).catch((error: unknown) => {
+      throw error instanceof ClientError && error.code === 'NO_OFFSET_FOR_PARTITION'
+        ? new UsageError(error.message)
+        : error
+    })
+  }
+
+  #consumerOf(subscription: Subscription, rangesOf: GroupConsumerOptions['rangesOf']): GroupConsumer {
     const cluster = this.#cluster
-    const { groupId, from, untilEnd, commits, handlers, onAssigned } = this.#options
+    const { groupId, untilEnd, commits, handlers, onAssigned } = this.#options
     return new GroupConsumer({
       cluster,
       groupId,
@@ -71,7 +99,7 @@ export class GroupReader {
       sessionTimeoutMs,
       commits: commits ? 'after' : 'never',
       newRetries: () => cluster.retryState({ topicsWereThere: true }),
-      onProblem: (error) => process.emitWarning(messageOf(error)),
+      onProblem,
       handling: {
         concurrency: 1,
         maxRecords,
@@ -85,11 +113,11 @@ export class GroupReader {
       },
       rangesOf: async (topicPartitions) => {
         onAssigned?.()
-        return (await startingOffsets(cluster, topicPartitions, from)).map(({ nextOffset, endOffset }, i) => ({
+        return (await rangesOf(topicPartitions)).map((range, i) => {
+          const { committed } = topicPartitions[i]!
           // Offsets that were copied from another cluster may have its leader epochs.
-          start: positionAt(topicPartitions[i]!.committed?.offset ?? nextOffset),
-          ...(untilEnd && { endOffset }),
-        }))
+          return committed === null ? range : { ...range, start: positionAt(committed.offset) }
+        })
       },
       onLostPosition: async (loss) => positionAt(await resumeOffset(cluster, loss, handlers)),
       onChange: (partitions) => {

@@ -18,7 +18,12 @@
 
 export { allows, seesAllGroups } from './admin/authorized.ts'
 export { findBrokerConditions, type ReportedCondition } from './admin/broker-conditions.ts'
-export { offlinePartitions, reassignmentWarnings, settingsWarnings } from './admin/change-warnings.ts'
+export {
+  type ChangeWarning,
+  offlinePartitions,
+  reassignmentWarnings,
+  settingsWarnings,
+} from './admin/change-warnings.ts'
 export {
   askQuorum,
   type ClusterDescription,
@@ -70,6 +75,7 @@ export {
   describeGroup,
   describeOffsets,
   fetchCommitted,
+  fetchCommittedOfMany,
   type GroupDescription,
   type GroupOffset,
   listGroups,
@@ -171,6 +177,7 @@ export { fetchRaw, type RawPartition } from './fetch-request.ts'
 export type { RawPosition } from './fetch-session.ts'
 export { Fetcher, type FetcherHandlers } from './fetcher.ts'
 export { GroupReader } from './group-reader.ts'
+export { type StartOptions, startsOf } from './group-starts.ts'
 export { handlerChannel, inPresentContext } from './handler-calls.ts'
 export type { DescribedMember } from './membership.ts'
 export { describeMembership, isShareGroup } from './membership.ts'

@@ -5,6 +5,7 @@ import {
   type Commit,
   commitOffsets,
   fetchCommitted,
+  fetchCommittedOfMany,
   isPermissionFault,
   listAtCoordinators,
   listGroups,
@@ -59,17 +60,21 @@ export async function forEachGroup(
   kind: 'consumer' | 'share',
   { knownIds = [], onDenied, onLeaderless }: GroupReading = {},
   read: (groupId: string, hasMembers: boolean) => Promise<void>,
+  onListed?: (groupIds: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const leaderless = new Set<string>()
   const listing = await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.add(partition)))
   for (const partition of leaderless) onLeaderless?.(partition)
   const listed = new Map(listing.map((group) => [group.groupId, group]))
+  const isOfKind = ({ protocolType }: { readonly protocolType: string }) =>
+    (protocolType === 'share') === (kind === 'share')
+  await onListed?.(listing.filter(isOfKind).map(({ groupId }) => groupId))
   await forEachBounded(
     new Set([...listed.keys(), ...(leaderless.size > 0 ? [] : knownIds)]),
     maxConcurrentGroups,
     async (groupId) => {
       const group = listed.get(groupId)
-      if (group !== undefined && (group.protocolType === 'share') !== (kind === 'share')) return
+      if (group !== undefined && !isOfKind(group)) return
       try {
         await read(groupId, group !== undefined && isActive(group.state))
       } catch (error) {
@@ -89,12 +94,19 @@ export async function readGroups(
   reading?: GroupReading,
 ): Promise<readonly GroupCommits[]> {
   const groups: GroupCommits[] = []
-  await forEachGroup(cluster, 'consumer', reading, async (groupId, hasMembers) => {
-    const commits = (await fetchCommitted(cluster, groupId, requireStable, topics)).map(
+  let fetched: Awaited<ReturnType<typeof fetchCommittedOfMany>> | undefined
+  const fetchMany = async (groupIds: readonly string[]) => {
+    // Fewer groups are asked all at once anyway.
+    if (groupIds.length > maxConcurrentGroups)
+      fetched = await fetchCommittedOfMany(cluster, groupIds, { requireStable, topics })
+  }
+  const read = async (groupId: string, hasMembers: boolean) => {
+    const commits = (fetched?.get(groupId) ?? (await fetchCommitted(cluster, groupId, requireStable, topics))).map(
       ({ topic, partition, committedOffset: offset, metadata }) => ({ topic, partition, offset, metadata }),
     )
     if (commits.length > 0) groups.push({ groupId, hasMembers, commits })
-  })
+  }
+  await forEachGroup(cluster, 'consumer', reading, read, fetchMany)
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
 }
 
@@ -116,7 +128,7 @@ export function translatedCommits(commits: readonly Commit[], map: PositionMap):
   })
 }
 
-/** An offset expires after 7 days by default, so an unchanged one is committed again. */
+/** An offset expires after 7 days by Kafka's default, so an unchanged one is committed again. */
 const recommitAfterMs = 24 * 3_600_000
 
 /** Commits the offsets of another cluster's groups in the target. */

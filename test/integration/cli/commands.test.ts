@@ -302,7 +302,9 @@ test('an offset beyond the end is told, with what a time would be', async () => 
   expect(await said(0, 'offsets', 'short', '--at', '9999999')).toContain(beyond)
   expect(await said(0, 'consume', 'short', '--from', '9999999', '--exit')).toContain(beyond)
   const reset = ['groups', 'reset-offsets', 'shorts', '--topic', 'short', '--to']
-  expect(await said(0, ...reset, '9999999')).toContain(beyond)
+  expect(await said(2, ...reset, '9999999', '--execute')).toContain(beyond)
+  expect(await said(2, ...reset, '20261229', '--execute')).toContain('is beyond the end')
+  expect(await said(2, ...reset, '1700000000', '--execute')).toContain('write it as 2023-11-14T22:13:20.000Z')
   expect(await said(2, ...reset, '1700000000000')).toContain('write it as 2023-11-14T22:13:20.000Z')
   expect(await said(0, 'offsets', 'short', '--at', '0:2')).toBe('')
   expect(await said(2, ...reset, '3:0')).toContain('Partition 3 does not exist in short')

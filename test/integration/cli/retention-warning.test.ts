@@ -15,7 +15,15 @@ test('topics alter warns of the records that a shorter retention would delete', 
   const records = [5, 3, 1].map((hours) => ({ key: null, value: null, timestamp: Date.now() - hours * hourMs }))
   await produceBatch(client, 'orders', 0, { records }).finally(() => client.close())
   const alter = async (...args: string[]) => {
-    const { code, stderr } = await rookeryInProcess('topics', 'alter', 'orders', ...args, '-b', broker.bootstrapServers)
+    const { code, stderr } = await rookeryInProcess(
+      'topics',
+      'alter',
+      'orders',
+      ...args,
+      '--yes',
+      '-b',
+      broker.bootstrapServers,
+    )
     expect(code, stderr).toBe(0)
     return stderr
   }
@@ -136,6 +144,6 @@ test('topics alter warns if it cannot count the records of a partition', { tags:
   await (await cluster.waitForLeader('orders', 0)).stop()
   const line = 'topics alter orders --delete-config retention.ms -b'
   const { code, stderr } = await rookeryInProcess(...line.split(' '), cluster.bootstrapServers)
-  expect(code, stderr).toBe(0)
+  expect(code, stderr).toBe(1)
   expect(stderr).toContain('retention.ms=604800000 may delete records of orders: 1 partition could not be checked')
 })

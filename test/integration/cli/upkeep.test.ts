@@ -265,19 +265,18 @@ describe('profiles', () => {
     for (const name of ['KAFKA_BOOTSTRAP_SERVERS', 'ROOKERY_PROFILE']) vi.stubEnv(name, undefined)
   })
 
-  test("a command warns if KAFKA_BOOTSTRAP_SERVERS replaces the address in --command-config's file", async () => {
+  test('the address in a typed --command-config wins over KAFKA_BOOTSTRAP_SERVERS', async () => {
     const file = join(folder.path, 'staging.properties')
     onTestFinished(() => void vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', undefined))
-    await writeFile(file, `bootstrap.servers=${secured.bootstrapServers}\n`)
-    expect((await rookery(`topics list --command-config ${file} -b ${broker.bootstrapServers}`)).stderr).toBe('')
-    vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', broker.bootstrapServers)
-    expect(await rookery(`topics list --command-config ${file}`)).toMatchObject({
-      stdout: expect.stringContaining('trimmed'),
-      stderr: `Warning: using KAFKA_BOOTSTRAP_SERVERS=${broker.bootstrapServers}, and not bootstrap.servers=${secured.bootstrapServers} of ${file}\n`,
-    })
-    expect((await rookery(`topics list --command-config ${file} -b ${broker.bootstrapServers}`)).stderr).toBe('')
     await writeFile(file, `bootstrap.servers=${broker.bootstrapServers}\n`)
-    expect((await rookery(`topics list --command-config ${file}`)).stderr).toBe('')
+    vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', secured.bootstrapServers)
+    const listed = { stdout: expect.stringContaining('trimmed'), stderr: '' }
+    expect(await rookery(`topics list --command-config ${file}`)).toMatchObject(listed)
+    await writeFile(file, `bootstrap.servers=${secured.bootstrapServers}\n`)
+    expect(await rookery(`topics list --command-config ${file} -b ${broker.bootstrapServers}`)).toMatchObject(listed)
+    await writeFile(file, 'client.id=staging\n')
+    vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', broker.bootstrapServers)
+    expect(await rookery(`topics list --command-config ${file}`)).toMatchObject(listed)
   })
 
   test('a change keeps the comments, the other keys and the symbolic link of a profile', async () => {

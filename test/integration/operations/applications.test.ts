@@ -95,7 +95,7 @@ test('a standby and a restore lack the records that were deleted from a compacte
   await standby.waitForRecords('users', 2, inTime)
   await on(source, 'topics alter users --config cleanup.policy=delete')
   await on(source, 'topics delete-records users --before 1 --execute')
-  await on(source, 'topics alter users --config cleanup.policy=compact')
+  await on(source, 'topics alter users --config cleanup.policy=compact --yes')
   await on(source, `backup --to ${folder.path}`)
   await on(restored, `restore --from ${folder.path}`)
   expect(await values(restored, 'users')).toEqual(['kept'])

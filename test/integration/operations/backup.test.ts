@@ -251,7 +251,16 @@ test('a partition begins a new generation when the source has deleted or lost re
 test('a backup keeps the records of a compacted topic that was purged, says so, and succeeds', async () => {
   const { source, backUp } = await setUp({ topics: [{ name: 'orders', configs: { 'cleanup.policy': 'compact' } }] })
   const setPolicy = (policy: string) =>
-    rookeryInProcess('topics', 'alter', 'orders', '--config', `cleanup.policy=${policy}`, '-b', source.bootstrapServers)
+    rookeryInProcess(
+      'topics',
+      'alter',
+      'orders',
+      '--config',
+      `cleanup.policy=${policy}`,
+      '--yes',
+      '-b',
+      source.bootstrapServers,
+    )
   await source.produce('orders', { key: 'purged', value: 'a' })
   await backUp()
   await setPolicy('delete')

@@ -5,19 +5,26 @@ import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfi
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
 import type { ReassignmentChange } from './reassignments.ts'
 
-function warningsOf(stopped: readonly string[]): string[] {
-  if (stopped.length === 0) return []
-  return [
-    `Writes with acks=all would stop, because fewer replicas than ${minIsrKey} would be in sync: ${someOf(stopped)}`,
-  ]
+export interface ChangeWarning {
+  readonly text: string
+  /** Stored records would or may be lost, which no later change undoes. */
+  readonly isLoss: boolean
 }
+
+function warningsOf(stopped: readonly string[]): ChangeWarning[] {
+  if (stopped.length === 0) return []
+  const text = `Writes with acks=all would stop, because fewer replicas than ${minIsrKey} would be in sync: ${someOf(stopped)}`
+  return [{ text, isLoss: false }]
+}
+
+const asLoss = (text: string): ChangeWarning => ({ text, isLoss: true })
 
 /** Warns of the settings that act on partitions at once. If records may be deleted, a failed check is a warning and no error. */
 export async function settingsWarnings(
   cluster: Cluster,
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
-): Promise<string[]> {
+): Promise<ChangeWarning[]> {
   // Loaded late, so that the other commands on topics start sooner.
   const { retentionWarnings } = await import('./retention-warnings.ts')
   const deletions = await retentionWarnings(cluster, resources, changes).catch((error: unknown) => [
@@ -26,12 +33,12 @@ export async function settingsWarnings(
   try {
     return [
       ...(await minIsrWarnings(cluster, resources, changes)),
-      ...(await uncleanWarnings(cluster, resources, changes)),
-      ...deletions,
+      ...(await uncleanWarnings(cluster, resources, changes)).map(asLoss),
+      ...deletions.map(asLoss),
     ]
   } catch (error) {
     if (deletions.length === 0) throw error
-    return [failedCheck('partitions this would stop', error), ...deletions]
+    return [{ text: failedCheck('partitions this would stop', error), isLoss: false }, ...deletions.map(asLoss)]
   }
 }
 
@@ -70,7 +77,7 @@ async function minIsrWarnings(
   cluster: Cluster,
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
-): Promise<string[]> {
+): Promise<ChangeWarning[]> {
   const change = changes.find(({ key }) => key === minIsrKey)
   if (change === undefined) return []
   const stopped: string[] = []
@@ -114,7 +121,7 @@ function valueAfter({ synonyms }: ConfigEntry, source: ConfigEntry['source'], va
 export async function reassignmentWarnings(
   cluster: Cluster,
   changes: readonly ReassignmentChange[],
-): Promise<string[]> {
+): Promise<ChangeWarning[]> {
   const targets = new Map(changes.map((each) => [partitionName(each), each.replicas ?? []]))
   const moving = (await findIncompletePartitions(cluster)).filter(({ name }) => targets.has(name))
   const stopped = moving.filter((partition) => {

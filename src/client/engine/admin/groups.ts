@@ -1,5 +1,12 @@
-import { addressText, jsonKeyOf, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
-import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
+import {
+  addressText,
+  chunksOf,
+  jsonKeyOf,
+  partitionName,
+  RookeryError,
+  type TopicPartition,
+} from '../../../foundation/base/index.ts'
+import { apis, ErrorCode, type OffsetFetchResponse } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
@@ -170,6 +177,48 @@ async function fetchCommittedOnce(
     // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
     requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
   })
+  return committedIn(groupId, answer, topics)
+}
+
+/**
+ * Like `fetchCommitted` for many groups, in few requests. It makes one attempt, and leaves out each group for which that fails, as
+ * do all with a broker from before Kafka 3.0. The caller asks for those singly, and gets their errors then.
+ */
+export async function fetchCommittedOfMany(
+  cluster: Cluster,
+  groupIds: readonly string[],
+  { requireStable, topics }: Omit<OffsetQuestion, 'mayBeStale'>,
+): Promise<ReadonlyMap<string, readonly CommittedOffset[]>> {
+  const found = new Map<string, readonly CommittedOffset[]>()
+  const fetchChunk = async (coordinatorKeys: readonly string[]) => {
+    const connection = await cluster.any()
+    if (!connection.serves(apis.FindCoordinator, 4)) return
+    const { coordinators } = await connection.callVersion(apis.FindCoordinator, 4, { coordinatorKeys })
+    const known = coordinators.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+    for (const [nodeId, own] of Map.groupBy(known, ({ nodeId }) => nodeId)) {
+      const request = { groups: own.map(({ key }) => ({ groupId: key, topics: null })), requireStable }
+      for (const group of (await (await cluster.broker(nodeId)).callVersion(apis.OffsetFetch, 8, request)).groups) {
+        const parts = [group, ...group.topics.flatMap(({ partitions }) => partitions)]
+        if (parts.every(({ errorCode }) => errorCode === ErrorCode.NONE))
+          found.set(group.groupId, committedIn(group.groupId, group, topics))
+      }
+    }
+  }
+  try {
+    for (const chunk of chunksOf(groupIds, groupsPerFetch)) await fetchChunk(chunk)
+  } catch (error) {
+    if (!(error instanceof RookeryError)) throw error
+  }
+  return found
+}
+
+const groupsPerFetch = 500
+
+function committedIn(
+  groupId: string,
+  answer: Pick<OffsetFetchResponse, 'errorCode' | 'topics'>,
+  topics: OffsetQuestion['topics'],
+): CommittedOffset[] {
   expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
   const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
   return wanted.flatMap(({ name: topic, partitions }) =>

@@ -199,7 +199,7 @@ describe('a schedule topic', () => {
   test('keeps the records without a time that it had as an ordinary topic, and delivers the others', async () => {
     const broker = await manualBroker({ topics: ['jobs', 'later'] })
     await broker.produce('later', [{ value: 'no key' }, { key: 'no time', value: 'x' }, job('timed', '1h')])
-    await rookery(broker, 'configs alter topic later --set schedule.target=jobs --set cleanup.policy=compact')
+    await rookery(broker, 'configs alter topic later --set schedule.target=jobs --set cleanup.policy=compact --yes')
     await broker.clock.advance(hourMs)
     expect(await valuesOf(broker)).toEqual(['timed'])
     expect(await rookery(broker, 'doctor')).toContain('the id no time has no valid time')

@@ -65,7 +65,16 @@ describe.each(['local', 'uploaded', 'pending'])('the %s batches that 0.7.0 store
       [betweenMs, 1],
       [newMs + 9, times.length],
     ] as const) {
-      await rookery(broker, 'configs', 'alter', 'topic', topic, '--set', `retention.ms=${Date.now() - keptFromMs}`)
+      await rookery(
+        broker,
+        'configs',
+        'alter',
+        'topic',
+        topic,
+        '--yes',
+        '--set',
+        `retention.ms=${Date.now() - keptFromMs}`,
+      )
       await expect.poll(() => offsetAt(broker, topic, earliest), { timeout: 30_000 }).toBe(logStartOffset)
     }
   })

@@ -23,8 +23,8 @@ test('a failed check leads to a question only if the change may delete records',
     settingsWarnings(cluster, [{ kind: 'topic', name: 'orders' }], changes)
   const retention = { operation: 'set', key: 'retention.ms', value: '1' } as const
   const minIsr = { operation: 'set', key: 'min.insync.replicas', value: '3' } as const
-  const warning = `Could not check which records this would delete: ${refused.message}`
+  const warning = { text: `Could not check which records this would delete: ${refused.message}`, isLoss: true }
   expect(await warningsOf(retention)).toEqual([warning])
-  expect(await warningsOf(minIsr, retention)).toContain(warning)
+  expect(await warningsOf(minIsr, retention)).toContainEqual(warning)
   await expect(warningsOf(minIsr)).rejects.toBe(refused)
 })

@@ -1,19 +1,20 @@
 import { partitionName, RookeryError, someOf, type TopicPartition } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
-import { type GroupConsumerOptions, positionAt, type Start, type Subscription } from '../engine/consumer/index.ts'
-import {
-  ClientError,
-  type Cluster,
-  check,
-  describeMembership,
-  earliest,
-  fetchCommitted,
-  latest,
-  probeOffsets,
-  requireValid,
-} from '../engine/index.ts'
-import { isOffset } from './consume-options.ts'
-import type { ConsumeOptions } from './consume-types.ts'
+import { fetchCommitted } from './admin/groups.ts'
+import { ClientError } from './client-error.ts'
+import type { Cluster } from './cluster.ts'
+import { type GroupConsumerOptions, positionAt, type Start, type Subscription } from './consumer/index.ts'
+import { describeMembership } from './membership.ts'
+import { earliest, latest, probeOffsets } from './offsets.ts'
+
+export interface StartOptions {
+  readonly group: string
+  readonly from?: 'earliest' | 'latest' | undefined
+  /** The offset that the application has stored, if any. */
+  readonly startOffset?: ((topicPartition: TopicPartition) => Promise<number | undefined>) | undefined
+  /** The two values of `from`, as the user would write them. */
+  readonly choices: Readonly<Record<'earliest' | 'latest', string>>
+}
 
 interface Caller {
   throwIfAborted(): void
@@ -43,48 +44,44 @@ const pollMs = 250
 export async function startsOf(
   cluster: Cluster,
   subscription: Subscription,
-  options: ConsumeOptions,
+  options: StartOptions,
   caller: Caller,
 ): Promise<GroupConsumerOptions['rangesOf']> {
-  const { group, from, startOffset } = options
+  const { from, startOffset } = options
   const topicIds = new Map(
     subscription.partitions.map((topicPartition) => [partitionName(topicPartition), topicPartition.topicId]),
   )
   const { known: starts, undecided = [] }: Starts =
     from === 'earliest' ? { known: new Map() } : await notedStarts(cluster, subscription, options, caller)
-  if (undecided.length > 0 && startOffset === undefined) throw noOffsetError(group, undecided)
+  if (undecided.length > 0 && startOffset === undefined) throw noOffsetError(options, undecided)
 
   return (topicPartitions) =>
     Promise.all(
       topicPartitions.map(async ({ topic, partition, topicId, committed: position }) => {
         const name = partitionName(topic, partition)
         const stored = await startOffset?.({ topic, partition })
-        if (stored !== undefined) {
-          requireValid(
-            check(`The result of startOffset for ${name}`, stored, isOffset(stored), 'an offset or undefined'),
-          )
-          return { start: stored === position?.offset ? position : positionAt(stored) }
-        }
+        if (stored !== undefined) return { start: stored === position?.offset ? position : positionAt(stored) }
         if (position !== null) return { start: position }
         if (topicIds.get(name) !== topicId) return { start: earliest }
-        if (undecided.includes(name)) throw noOffsetError(group, [name])
+        if (undecided.includes(name)) throw noOffsetError(options, [name])
         return { start: starts.get(name) ?? earliest }
       }),
     )
 }
 
-function noOffsetError(group: string, names: readonly string[]): ClientError {
+function noOffsetError({ group, choices }: StartOptions, names: readonly string[]): ClientError {
   const problem = `Group ${group} has no committed offsets in ${someOf(names)}, so it is new there or they have expired, and there may be records`
-  const choices = "Pass from: 'earliest' to read those records, or from: 'latest' to skip them"
-  return new ClientError('NO_OFFSET_FOR_PARTITION', `${problem}. ${choices}`)
+  const advice = `Pass ${choices.earliest} to read those records, or ${choices.latest} to skip them`
+  return new ClientError('NO_OFFSET_FOR_PARTITION', `${problem}. ${advice}`)
 }
 
 async function notedStarts(
   cluster: Cluster,
   subscription: Subscription,
-  { group, from, startOffset }: ConsumeOptions,
+  options: StartOptions,
   caller: Caller,
 ): Promise<Starts> {
+  const { group, from, startOffset, choices } = options
   const { clock, timers } = cluster.platform
   const calledAtMs = clock.now()
   const withoutOffset = async (topicPartitions: readonly TopicPartition[]) => {
@@ -135,21 +132,21 @@ async function notedStarts(
     const filled = names.filter((name) => starts.has(name) && withRecords.has(name))
     if (areAdded) for (const name of names) starts.delete(name)
     else skipped.push(...filled)
-    if (knownCount === 0 && areAdded && filled.length > 0 && startOffset === undefined) warnOfNewTopic(group, topic)
+    if (knownCount === 0 && areAdded && filled.length > 0 && startOffset === undefined) warnOfNewTopic(options, topic)
   }
   if (from === undefined) return { known: starts, undecided: skipped }
   if (skipped.length > 0 && startOffset === undefined) {
     const subject = hasOffsets ? 'has offsets in the same topic, but none' : 'has running members, but no offsets'
-    const message = `Group ${group} ${subject} in ${skipped.join(', ')}, and skips the records that are there. Pass from: 'earliest' to read them`
+    const message = `Group ${group} ${subject} in ${skipped.join(', ')}, and skips the records that are there. Pass ${choices.earliest} to read them`
     caller.onProblem(new ClientError('RECORDS_SKIPPED', message))
   }
   return { known: starts }
 }
 
 /** This is no error, since the topic may have been created while the group was stopped. */
-function warnOfNewTopic(group: string, topic: string): void {
+function warnOfNewTopic({ group, choices }: StartOptions, topic: string): void {
   process.emitWarning(
-    `Group ${group} has no offsets in ${topic}, and reads it from its first record. from: 'latest' would skip the records that are there`,
+    `Group ${group} has no offsets in ${topic}, and reads it from its first record. ${choices.latest} would skip the records that are there`,
     'ConsumerWarning',
   )
 }
