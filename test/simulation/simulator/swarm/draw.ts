@@ -110,6 +110,7 @@ const lateFaults = {
   'slow-voters': 0.35,
   'removed-replicas': 0.15,
   'minimum-in-file': 0.5,
+  'growing-topic': 0.5,
 } as const
 
 export const lateNames = Object.keys(lateFaults)
@@ -155,6 +156,8 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   [/^directory-/, /^removed-/],
   // It needs eligible leader replicas, a new topic, and restarts of one node after the other.
   [/^(zookeeper|small-heap|directory-.*|lasting.*)$/, /^minimum-in-file$/],
+  // It needs a new topic and a new group, and only this release to coordinate that.
+  [/^(upgrade|small-heap|directory-.*|lasting.*)$/, /^growing-topic$/],
   // A last act expects several copies of every topic. A new topic would be refused as a flood.
   [/^(slip-(all-nodes|metadata)|rescue|small-heap)$/, /^removed-replicas$/],
 ]

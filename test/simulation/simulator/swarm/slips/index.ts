@@ -7,6 +7,7 @@
  */
 import type { OwnFault } from '../../cluster/nemesis.ts'
 import type { LastAct } from '../../cluster/run.ts'
+import { growingTopic } from './growing-topic.ts'
 import { loseMajority } from './lost-majority.ts'
 import { minimumInOneFile } from './minimum-in-file.ts'
 import { slipInMove } from './moves.ts'
@@ -28,6 +29,7 @@ export function operatorSlips(
       'slip-one-node': slipOnOneNode,
       'slip-move': slipInMove,
       'slip-voters': slipWithVoters,
+      'growing-topic': growingTopic,
       'minimum-in-file': minimumInOneFile,
       'slip-all-nodes': atTheEnd((stage) => slipOnAllNodes(stage, wrongSettings, openStore)),
       'slip-metadata': atTheEnd((stage) => slipOnAllNodes(stage, lostMetadata, openStore)),
