@@ -23,7 +23,7 @@ import {
 } from './errors.ts'
 import type { TopicMetadata } from './known-topics.ts'
 import type { Address } from './metadata-brokers.ts'
-import { isConnectionFault, RetryState } from './retry-state.ts'
+import { isConnectionFault, RetryState, retryDelayAfter } from './retry-state.ts'
 import { SecurityError } from './security-faults.ts'
 
 export interface ClusterOptions {
@@ -56,7 +56,7 @@ interface Link {
 /** Bounds of the pause between two questions about a silent broker. The pause grows with the silence. */
 const minProbePauseMs = 150
 const maxProbePauseMs = 1000
-/** The pause between two tries to reach a first broker. */
+/** The shortest pause between two tries to reach a first broker. */
 const reachPauseMs = 250
 /** A broker is asked again on a new connection after a tenth of the timeout, and no sooner than this. */
 const minSuspicionMs = 1000
@@ -481,7 +481,8 @@ export class Cluster {
     const { clock, timers } = this.awake
     const endMs = clock.monotonic() + this.timeoutMs
     const leftMs = () => endMs - clock.monotonic()
-    for (let fault: unknown; ; await pause(timers, reachPauseMs, { keepsAlive: true })) {
+    const pauseMs = () => Math.max(reachPauseMs, Math.min(leftMs(), retryDelayAfter(this.timeoutMs - leftMs())))
+    for (let fault: unknown; ; await pause(timers, pauseMs(), { keepsAlive: true })) {
       try {
         // The first try ends by its own timeouts, whose message says more.
         const limitMs = fault === undefined ? Number.POSITIVE_INFINITY : Math.max(0, leftMs())
@@ -626,7 +627,7 @@ export class Cluster {
   }
 }
 
-export function isTimeout(error: unknown): boolean {
+function isTimeout(error: unknown): boolean {
   return error instanceof NetworkError
     ? error.systemCode === 'ETIMEDOUT'
     : error instanceof KafkaClientError && error.isTimeout

@@ -10,8 +10,9 @@ import {
 } from './errors.ts'
 import { SecurityError } from './security-faults.ts'
 
-/** Time between two tries. */
+/** Bounds of the time between two tries. */
 const retryDelayMs = 100
+const maxRetryDelayMs = 1000
 /** A failed login costs the broker much, and may count toward a lockout. */
 const securityDelayMs = 1000
 /** Shorter waits, such as an election or a partition move, are not reported. */
@@ -79,9 +80,8 @@ export class RetryState {
       this.#told.add(reason)
       onWaiting?.(`${reason}. Retrying for ${Math.round(leftMs / 1000)} s`)
     }
-    await pause(timers, error instanceof SecurityError ? Math.min(leftMs, securityDelayMs) : retryDelayMs, {
-      keepsAlive: true,
-    })
+    const delayMs = error instanceof SecurityError ? securityDelayMs : retryDelayAfter(nowMs - this.#sinceMs)
+    await pause(timers, Math.min(leftMs, delayMs), { keepsAlive: true })
   }
 
   /** Call after a success. The next failure starts a new wait. */
@@ -104,6 +104,11 @@ export class RetryState {
     const isUnreachable = error instanceof ClusterUnreachableError ? error.retriable : isConnectionFault(error)
     return isUnreachable && this.#options.waits() ? 'passing' : 'final'
   }
+}
+
+/** A failover is noticed at once, and a long outage costs the application little. The wait is at most a twentieth longer. */
+export function retryDelayAfter(failingMs: number): number {
+  return Math.min(maxRetryDelayMs, Math.max(retryDelayMs, failingMs / 20))
 }
 
 export type ConnectionFault = NetworkError | KafkaClientError | AdvertisedAddressError | SecurityError
