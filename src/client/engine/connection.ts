@@ -132,6 +132,11 @@ export class BrokerConnection {
     return this.#client.isIdle && this.#silence.durationMs >= durationMs
   }
 
+  /** True if a request is pending, and nothing has been answered for this long. */
+  isOverdue(durationMs: number): boolean {
+    return !this.#client.isIdle && this.#silence.durationMs >= durationMs
+  }
+
   /** A timeout for a request that is pending. See `Silence`. */
   whenSilent(silenceMs: number, callback: () => void): Timer {
     return this.#silence.set(silenceMs, callback)

@@ -6,7 +6,6 @@ import { isLegalTopicName } from '../../foundation/base/index.ts'
 import { exposedHeadersOf, filterHeaders, withHeaders } from '../../foundation/protocol/index.ts'
 import type { FetchedRecord } from './consumer/batches.ts'
 import { LazyRecord } from './consumer/lazy-record.ts'
-import type { OutgoingRecord } from './producer/index.ts'
 import { deadLetterPrefix } from './queue-topics.ts'
 
 /** The reason of a failure, for its dead letter. */
@@ -14,6 +13,8 @@ export interface Failure {
   readonly message: string
   readonly stack: string | undefined
 }
+
+export type Letter = Pick<FetchedRecord, 'key' | 'value' | 'headers'>
 
 const maxDerivedLength = 200
 const maxCauses = 3
@@ -26,7 +27,7 @@ export function deadLetterOf(
   deliveryCount: number,
   { message, stack }: Failure,
   attempt?: number,
-): OutgoingRecord {
+): Letter {
   const { topic, partition, offset, timestamp, key, value } = record
   const ownHeaders = record instanceof LazyRecord ? LazyRecord.headersOf(record) : exposedHeadersOf(record)
   const fields = {
@@ -38,7 +39,7 @@ export function deadLetterOf(
     ...(attempt !== undefined && { attempt }),
     message: message.slice(0, maxMessageLength),
     ...(stack !== undefined && { stack: stack.slice(0, maxStackLength) }),
-    // The broker's letters lack this one. It tells `queues retry` that the letter has the job's headers.
+    // Kafka's letters lack this one. It tells `queues retry` that the letter has the job's headers.
     timestamp,
   }
   const headers = withHeaders(
@@ -55,10 +56,11 @@ export function deadLetterTopicOf(group: string, prefix = 'dlq.'): string {
   return `${legalPart}-${hash('sha256', group).slice(0, 8)}`
 }
 
-/** A letter that only points to its record, for one that is too large to copy. A retry reads the record itself. */
-export function withoutCopy({ headers = [] }: OutgoingRecord): OutgoingRecord {
+/** A letter that only points to its record, and says so if a copy was wanted. A retry reads the record itself. */
+export function withoutCopy({ headers }: Letter, reason?: 'too-large'): Letter {
   const isKept = (name: string) => name.startsWith(deadLetterPrefix) && name !== `${deadLetterPrefix}timestamp`
-  return { key: null, value: null, headers: filterHeaders(headers, isKept) }
+  const omitted = reason === undefined ? [] : [{ key: `${deadLetterPrefix}omitted`, value: Buffer.from(reason) }]
+  return { key: null, value: null, headers: withHeaders(filterHeaders(headers, isKept), omitted) }
 }
 
 export function failureOf(reason: unknown, fallback: string): Failure {

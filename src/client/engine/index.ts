@@ -159,7 +159,7 @@ export {
 export { BrokerConnection, clientSoftware } from './connection.ts'
 export { batchesOf, type FetchedRecord, slicesOf } from './consumer/batches.ts'
 export { statusOf } from './consumer-status.ts'
-export { deadLetterOf, deadLetterTopicOf, type Failure, failureOf, withoutCopy } from './dead-letter.ts'
+export { deadLetterOf, deadLetterTopicOf, type Failure, failureOf, type Letter, withoutCopy } from './dead-letter.ts'
 export {
   advertisedFaultText,
   advisedFaultText,

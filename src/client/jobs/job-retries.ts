@@ -194,7 +194,7 @@ function senderOf(cluster: Cluster) {
   }
 }
 
-/** A worker's letter is a whole copy. The broker's lacks the job's headers, and perhaps its key and value. */
+/** A letter of Kafka, of 0.14's broker, or of a job that was too large lacks its headers, and perhaps its key and value. */
 function isWhole({ letter }: FailedJob): boolean {
   return headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
 }

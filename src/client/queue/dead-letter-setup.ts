@@ -17,6 +17,7 @@ import {
   describeConfigs,
   describeTopicSettings,
   ensureTopic,
+  isPermissionFault,
   RequestRefusedError,
   readBrokerSettings,
 } from '../engine/index.ts'
@@ -68,7 +69,12 @@ export async function setUpDeadLetters(cluster: Cluster, options: WorkOptions): 
     }
     const findTopic = () => cluster.retrying(prepare).then(() => cluster.topic(topic))
     const copies = isForced || !isTurnedOff(settings, copyKey)
-    const writer = await DeadLetterWriter.open(cluster, { topic, groupId: group, copies, hasBrokerLetters, findTopic })
+    const isOwn = topic.endsWith(deadLetterTopicOf(group, '')) || topic === deadLetterTopicOf(group)
+    const makeRoom = async () => isOwn && (await raiseSize(cluster, topic, [options.topic].flat()))
+    const letters = { topic, groupId: group, copies, hasBrokerLetters, findTopic, makeRoom }
+    const writer = await DeadLetterWriter.open(cluster, letters)
+    // The broker's letters need the room too.
+    if (named?.value) await makeRoom()
     // Otherwise a missing permission would show only when the first job has failed.
     await requireOperation(cluster, [topic], 'write')
     const wanted = hasBrokerLetters ? Object.entries({ [deadLetterTopicKey]: topic, [copyKey]: `${copies}` }) : []
@@ -101,6 +107,24 @@ async function letterSizeOf(cluster: Cluster, topics: readonly string[]): Promis
   const settings = await cluster.retrying(() => describeTopicSettings(cluster, topics, [sizeKey]))
   const maxBytes = Math.max(...settings.map(({ effective }) => Number(effective.get(sizeKey))))
   return Number.isNaN(maxBytes) ? {} : { [sizeKey]: `${Math.min(maxBytes + letterHeaderBytes, 2 ** 31 - 1)}` }
+}
+
+/**
+ * Follows a queue whose size limit was raised after the dead-letter topic had got its own. A worker gives that topic a limit
+ * of its own when it creates it, so one without is the operator's. Resolves with false if nothing has changed.
+ */
+async function raiseSize(cluster: Cluster, topic: string, queues: readonly string[]): Promise<boolean> {
+  const wanted = (await letterSizeOf(cluster, queues))[sizeKey]
+  const [present] = await cluster.retrying(() => describeTopicSettings(cluster, [topic], [sizeKey]))
+  if (!(Number(wanted) > Number(present?.own.get(sizeKey)))) return false
+  try {
+    await cluster.retrying(() => set(cluster, { kind: 'topic', name: topic }, [[sizeKey, wanted!]]))
+    return true
+  } catch (error) {
+    // The worker reports each letter that does not fit.
+    if (isPermissionFault(error)) return false
+    throw error
+  }
 }
 
 function isTurnedOff(settings: readonly ConfigEntry[], name: string): boolean {

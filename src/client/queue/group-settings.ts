@@ -42,6 +42,11 @@ export class GroupSettings {
     return Number(this.#values.get('share.delivery.count.limit') ?? Number.POSITIVE_INFINITY)
   }
 
+  /** True if it is unknown, as by default. */
+  get allowsRenewals(): boolean {
+    return this.#values.get('share.renew.acknowledge.enable')?.toLowerCase() !== 'false'
+  }
+
   /** Reads the settings now. Throws if they cannot be read in time, because a worker must not start on guesses. */
   async load(): Promise<void> {
     this.#refreshAtMs = this.#cluster.platform.clock.monotonic() + maxAgeMs

@@ -44,6 +44,7 @@ export class Outcomes {
       // A rejection shows a working handler too.
       intake.onSuccess()
       if (end.outcome === 'reject') return await this.#fail(delivery, job, end.failure, 'reject', kept)
+      if (mayHaveLetter(delivery)) await this.#withdrawLetter(job)
       if (kept === undefined || (await kept.storeDone(end.result))) delivery.settle('done')
       return
     }
@@ -59,7 +60,11 @@ export class Outcomes {
     if (usesAttempt && job.attempt >= (retry.attempts ?? facts.deliveryLimit)) {
       return await this.#fail(delivery, job, end.failure, 'exhausted', kept)
     }
-    if (kept !== undefined) await kept.storeRetry(end.waitMs === undefined ? end.failure : undefined)
+    if (kept?.isTracked || mayHaveLetter(delivery)) {
+      if (!(await this.#holdsLock(delivery))) return delivery.settle('release')
+      if (mayHaveLetter(delivery)) await this.#withdrawLetter(job)
+      await kept?.storeRetry(end.waitMs === undefined ? end.failure : undefined)
+    }
     delivery.settle(usesAttempt ? 'retry' : 'postpone', Math.max(waitMs, outageWaitMs ?? 0))
   }
 
@@ -105,6 +110,26 @@ export class Outcomes {
     delivery.settle('release')
   }
 
+  /**
+   * The broker checks the lock only for an acknowledgement. Before the worker stores a failure by itself, it must know that no
+   * other worker has got the job, and may have finished it. A success is true whoever has the lock.
+   */
+  async #holdsLock(delivery: Delivery): Promise<boolean> {
+    const renewal = await delivery.renew()
+    if (renewal !== 'rejected') return renewal === 'renewed'
+    const { settings } = this.#parts
+    await settings.refresh()
+    // Without renewals, this process's clock is all that there is to go by.
+    return !settings.allowsRenewals && !delivery.isLost
+  }
+
+  async #withdrawLetter(job: Job): Promise<void> {
+    await this.deadLetters?.withdraw(job).catch((cause: unknown) => {
+      const text = `Job ${jobName(job)} has run again after a crash, and may still be listed as failed: ${messageOf(queueErrorOf(cause))}`
+      this.#parts.report(new QueueError('DEAD_LETTER_FAILED', text, { cause }), job)
+    })
+  }
+
   /** `otherwise` leaves the dead letter to the broker, if the group has a topic for it. */
   async #fail(
     delivery: Delivery,
@@ -113,11 +138,16 @@ export class Outcomes {
     otherwise: 'reject' | 'exhausted',
     kept?: KeptState,
   ): Promise<void> {
+    const storesFailure = kept !== undefined || this.deadLetters !== undefined
+    if (storesFailure && !(await this.#holdsLock(delivery))) return delivery.settle('release')
     if (kept !== undefined && !(await kept.storeFailed(failure))) return
     if (this.deadLetters === undefined) return delivery.settle(otherwise)
     try {
-      await this.deadLetters.write(job, failure)
+      const isWhole = await this.deadLetters.write(job, failure)
       delivery.settle('failed')
+      if (isWhole) return
+      const text = `The dead letter of ${jobName(job)} has no copy of the job, which is too large for its topic`
+      this.#parts.report(new QueueError('DEAD_LETTER_FAILED', text), job)
     } catch (cause) {
       const { hasBrokerLetters } = this.deadLetters
       const effect = hasBrokerLetters ? "is left to the broker, without the error's text" : 'cannot be written yet'
@@ -130,4 +160,9 @@ export class Outcomes {
       else await this.#fail(delivery, job, failure, otherwise)
     }
   }
+}
+
+/** The job's last worker may have died between its letter and its acknowledgement. */
+function mayHaveLetter({ facts }: Delivery): boolean {
+  return facts !== undefined && facts.crashCount > 0
 }

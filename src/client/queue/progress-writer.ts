@@ -1,5 +1,5 @@
 import { messageOf } from '../../foundation/base/index.ts'
-import type { Time, Timer } from '../../foundation/platform/index.ts'
+import { type Time, type Timer, within } from '../../foundation/platform/index.ts'
 import { invalid } from './options.ts'
 
 const intervalMs = 1000
@@ -11,7 +11,8 @@ export class ProgressWriter {
   value: unknown
   readonly #timers: Time['timers']
   readonly #write: () => Promise<void>
-  /** Set for a second after each write. */
+  /** True from the start of a write until a second after its end. */
+  #isBusy = false
   #timer: Timer | undefined
   #isWaiting = false
   #isClosed = false
@@ -26,8 +27,9 @@ export class ProgressWriter {
     const copy = copyOf(value)
     if (this.#isClosed) return
     this.value = copy
-    if (this.#timer === undefined) await this.#flush()
-    else this.#isWaiting = true
+    if (this.#isBusy) this.#isWaiting = true
+    // The handler must go on while the broker is down.
+    else await within(this.#timers, intervalMs, this.#flush())
   }
 
   /** A write after the end of the attempt would make the job read as running again. */
@@ -36,13 +38,15 @@ export class ProgressWriter {
     this.#timer?.cancel()
   }
 
-  #flush(): Promise<void> {
+  async #flush(): Promise<void> {
     this.#isWaiting = false
+    this.#isBusy = true
+    await this.#write()
+    if (this.#isClosed) return
     this.#timer = this.#timers.set(intervalMs, () => {
-      this.#timer = undefined
+      this.#isBusy = false
       if (this.#isWaiting) void this.#flush()
     })
-    return this.#write()
   }
 }
 

@@ -28,6 +28,7 @@ export {
   severalPartitionsFault,
 } from './job-terms.ts'
 export { isForOtherGroup, parseRetryMark, type RetryMark, retryMarkLastByte } from './retry-mark.ts'
+export { rosterWaitMs } from './roster-wait.ts'
 export {
   formatTime,
   groupLimitKeys,

@@ -7,6 +7,7 @@ import {
   buildBatch,
   ErrorCode,
   errorName,
+  filterHeaders,
   headersSizeOf,
   isUnreadableBatch,
   type KafkaRecord,
@@ -15,6 +16,7 @@ import {
   openRecordBytesOff,
   RecordCursor,
   type RecordInput,
+  withHeaders,
 } from '../../../foundation/protocol/index.ts'
 import type { LedReplica } from '../../replication/index.ts'
 import type { Offsets } from './offset-window.ts'
@@ -31,12 +33,16 @@ interface Source {
   readonly copies: boolean
 }
 
+type Copied = Pick<KafkaRecord, 'key' | 'value' | 'headers' | 'timestamp'>
+
+const headerPrefix = '__dlq.errors.'
 /** Kafka's texts, which readers of dead letters compare. */
 const causes = { rejected: 'Offset rejected by client.', exhausted: 'Offset delivery count exceeded the threshold.' }
 const maxLettersPerBatch = 500
 const readBytes = 1024 * 1024
-/** An upper bound for the lengths and deltas of one record with eight headers. */
-const framingBytes = 110
+/** Upper bounds for the lengths and deltas of one record, and for the two lengths of a header. */
+const framingBytes = 40
+const headerFramingBytes = 10
 
 /** Writes dead letters (KIP-1191) to the leader of their topic, on this broker or another. */
 export class DeadLetters {
@@ -80,12 +86,10 @@ export class DeadLetters {
     for (const [offset, range] of wanted) {
       if (copied !== undefined && offset >= copied.endOffset) break
       const bare = { timestamp, headers: headersOf(source, offset, range) }
-      const { key = null, value = null, headers = [] } = copied?.records.get(offset) ?? {}
-      // Kafka copies no headers. But a job that has killed its worker should be listed under its id.
-      const id = lastHeader(headers, jobHeaders.id)
-      const whole = { timestamp, key, value, headers: id === undefined ? bare.headers : [id, ...bare.headers] }
+      const record = copied?.records.get(offset)
       // A record that no batch of the topic can hold must not stop the queue.
-      const letter = sizeOf(whole) > maxBatchBytes - batchHeaderBytes ? bare : whole
+      const fits = (letter: RecordInput) => sizeOf(letter) <= maxBatchBytes - batchHeaderBytes
+      const letter = (record && copiesOf(record, bare).find(fits)) ?? bare
       leftBytes -= sizeOf(letter)
       if (leftBytes < 0 && letters.size > 0) break
       letters.set(offset, letter)
@@ -97,7 +101,7 @@ export class DeadLetters {
   async #copy({ log, highWatermark }: LedReplica, wanted: ReadonlyMap<Offset, unknown>) {
     const offsets = [...wanted.keys()]
     const fetchOffset = offsets[0]!
-    const records = new Map<Offset, Pick<KafkaRecord, 'key' | 'value' | 'headers'>>()
+    const records = new Map<Offset, Copied>()
     if (fetchOffset >= highWatermark && fetchOffset < log.logEndOffset)
       throw new Error('The records are not committed yet')
     const read = await log.read({ fetchOffset, endOffset: highWatermark, maxBytes: readBytes, minOneBatch: true })
@@ -116,7 +120,8 @@ export class DeadLetters {
         unpackedBytes += recordBytes.length
         const cursor = new RecordCursor(batch, recordBytes)
         while (cursor.next(false) && cursor.offset <= offsets.at(-1)!) {
-          if (wanted.has(cursor.offset)) records.set(cursor.offset, cursor.content())
+          if (wanted.has(cursor.offset))
+            records.set(cursor.offset, { ...cursor.content(), timestamp: cursor.timestamp })
         }
       } catch (error) {
         if (!isUnreadableBatch(error)) throw error
@@ -179,12 +184,30 @@ function headersOf(
     // Kafka has no such header. It tells the jobs of two topics with one name apart.
     'topic.id': topicId,
   }
-  return Object.entries(fields).map(([name, value]) => ({
-    key: `__dlq.errors.${name}`,
-    value: Buffer.from(String(value)),
-  }))
+  return Object.entries(fields).map(([name, value]) => headerOf(name, value))
+}
+
+function headerOf(name: string, value: string | number) {
+  return { key: headerPrefix + name, value: Buffer.from(String(value)) }
+}
+
+/**
+ * The letters that a record could get, the most complete first. Kafka copies no headers, but a job needs them when it is retried
+ * after its record has expired. The header `timestamp` tells `queues retry` that the copy is whole.
+ */
+function copiesOf(record: Copied, bare: { timestamp: number; headers: ReturnType<typeof headersOf> }): RecordInput[] {
+  const { key, value, headers, timestamp } = record
+  const own = filterHeaders(headers, (name) => !name.startsWith(headerPrefix))
+  const id = lastHeader(headers, jobHeaders.id)
+  const partial = [...(id === undefined ? [] : [id]), ...bare.headers, headerOf('omitted', 'too-large')]
+  return [
+    { ...bare, key, value, headers: withHeaders(own, [...bare.headers, headerOf('timestamp', timestamp)]) },
+    { ...bare, key, value, headers: partial },
+    { ...bare, headers: partial },
+  ]
 }
 
 function sizeOf({ key, value, headers = [] }: RecordInput): number {
-  return framingBytes + (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers)
+  const listBytes = Array.isArray(headers) ? headers.length * headerFramingBytes : 0
+  return framingBytes + listBytes + (key?.length ?? 0) + (value?.length ?? 0) + headersSizeOf(headers)
 }

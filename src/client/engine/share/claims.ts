@@ -5,6 +5,8 @@
  */
 
 import type { Time, Timer } from '../../../foundation/platform/index.ts'
+import { type BrokerReach, rulesOutOtherLeader } from './broker-reach.ts'
+import { claimRetryMs } from './overlapping-tries.ts'
 import { type ClaimedJob, type ClaimRefusals, PartitionLocks, type SharePartition } from './partition-locks.ts'
 
 /** A session, as the claims see it. */
@@ -13,10 +15,13 @@ export interface ClaimHolder {
   wake(): void
   /** Another leader has the partition now, or the same broker has it in a new leader epoch. */
   onDeposed(key: string): void
+  /** This broker leads in a new epoch. It may have restarted without closing the session's connection. */
+  onNewEpoch(): void
 }
 
 export interface ClaimsOptions {
   readonly time: Time
+  readonly reach: Pick<BrokerReach, 'isSoleBroker' | 'probe'>
   readonly onSlotFree: () => void
   /** Called when a partition has found its leader, or is given up. */
   readonly onChange: () => void
@@ -34,14 +39,17 @@ interface Entry {
   leaderEpoch: number
   /** The session with that leader. Undefined from the loss of either until the next answer. */
   holder: ClaimHolder | undefined
-  /** False if the last metadata names no broker that a claim could go to. */
-  hasLeader: boolean
-  /** Set without a holder, if the worker may be cut off. */
+  /** The broker that a claim goes to. Undefined if the last metadata names none. */
+  leaderId: number | undefined
+  /** The duration of a lock, as the last leader has told. */
+  lockDurationMs: number
+  /** Set without a holder, while there are locks and several brokers. */
   expiry: Timer | undefined
   /** Set without a holder, once the worker stops and the handlers of the partition have ended. */
   stopTimer: Timer | undefined
 }
 
+const cutOffText = 'The worker has not reached a leader in time, and may be cut off from one'
 /** A stop waits this long for a leader to take the worker off its roster. It covers a failover, and not a cluster that is gone. */
 const maxStopWaitMs = 3000
 /** A job whose outcome is not sent runs again. So the stop then outlasts a broker's restart too. */
@@ -51,6 +59,8 @@ const maxOutcomeWaitMs = 10_000
 export class Claims {
   readonly #options: ClaimsOptions
   readonly #entries = new Map<string, Entry>()
+  /** Set until the end of the next probe of the brokers. */
+  #probeTimer: Timer | undefined
   #isStopping = false
 
   constructor(options: ClaimsOptions) {
@@ -61,12 +71,16 @@ export class Claims {
     return this.#entries.size === 0
   }
 
+  get hasLocks(): boolean {
+    return [...this.#entries.values()].some(({ locks }) => !locks.isEmpty)
+  }
+
   /**
    * True while a claim is on its way to a new leader. No session may be closed then. An old leader that does not know of its
    * successor would take that for the worker's end, and store that its jobs are free.
    */
   get isMoving(): boolean {
-    return [...this.#entries.values()].some(({ holder, hasLeader }) => holder === undefined && hasLeader)
+    return [...this.#entries.values()].some(({ holder, leaderId }) => holder === undefined && leaderId !== undefined)
   }
 
   locksOf(key: string): PartitionLocks | undefined {
@@ -77,8 +91,12 @@ export class Claims {
   route(key: string, leaderId: number | undefined, leaderEpoch: number): number | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined) return leaderId
-    entry.hasLeader = leaderId !== undefined
-    if (leaderEpoch > entry.leaderEpoch) entry.holder?.onDeposed(key)
+    entry.leaderId = leaderId
+    const { holder } = entry
+    if (holder !== undefined && leaderEpoch > entry.leaderEpoch) {
+      if (holder.brokerId === leaderId) holder.onNewEpoch()
+      entry.holder?.onDeposed(key)
+    }
     return entry.holder?.brokerId ?? leaderId
   }
 
@@ -99,30 +117,60 @@ export class Claims {
     if (entry.holder !== undefined || entry.leaderEpoch !== sent.leaderEpoch) return undefined
     cancelTimers(entry)
     entry.holder = holder
+    entry.leaderId = holder.brokerId
     entry.leaderEpoch = answer.leaderEpoch
+    entry.lockDurationMs = answer.lockDurationMs
     entry.locks.onClaimed(answer, this.#options.time.clock.monotonic(), answer.lockDurationMs)
     this.#options.onChange()
     return entry.locks
   }
 
   /**
-   * The partition has lost its session. Its locks wait for as long as it takes: while no broker leads, nobody else gets
-   * their jobs. But with `cutOffBy`, the leader may be well and give them to others, so they end when they expire.
+   * The partition has lost its session. Its locks wait for the next leader, but end when they expire, because that leader may
+   * be out of this worker's reach. They last longer only while `broker-reach.ts` rules that out.
    */
-  onLeft(key: string, cutOffBy?: unknown): void {
+  onLeft(key: string): void {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
-    const { clock, timers } = this.#options.time
-    const { locks } = entry
+    const { time, reach } = this.#options
     entry.holder = undefined
-    locks.dropGaps()
-    if (cutOffBy !== undefined && !locks.isEmpty) {
-      entry.expiry = timers.set(Math.max(0, locks.firstExpiryMs - clock.monotonic()), () => {
-        locks.loseAll(cutOffBy)
-        this.#limitStop(key, entry)
-      })
+    entry.locks.dropGaps()
+    if (!entry.locks.isEmpty && !reach.isSoleBroker) {
+      this.#expireIn(key, entry, entry.locks.firstExpiryMs - time.clock.monotonic())
+      this.#planProbe()
     }
     this.#limitStop(key, entry)
+  }
+
+  #expireIn(key: string, entry: Entry, delayMs: number): void {
+    entry.expiry?.cancel()
+    entry.expiry = this.#options.time.timers.set(Math.max(0, delayMs), () => {
+      entry.expiry = undefined
+      entry.locks.loseAll(cutOffText)
+      this.#limitStop(key, entry)
+    })
+  }
+
+  /** A failover is over before the first probe. */
+  #planProbe(): void {
+    const { time, reach } = this.#options
+    const expiring = () => [...this.#entries].filter(([, { expiry }]) => expiry !== undefined)
+    if (this.#probeTimer !== undefined || expiring().length === 0) return
+    // A lock is renewed after a third of its duration. A pause and a probe then take half of what is left.
+    const pauseMs = expiring().reduce((ms, [, entry]) => Math.min(ms, entry.lockDurationMs / 6), claimRetryMs)
+    const probe = async () => {
+      const reaches = expiring().length === 0 ? new Map() : await reach.probe(pauseMs)
+      for (const [key, entry] of expiring())
+        if (rulesOutOtherLeader(reaches, entry.leaderId)) this.#expireIn(key, entry, entry.lockDurationMs)
+      this.#stopProbing()
+      this.#planProbe()
+    }
+    this.#probeTimer = time.timers.set(pauseMs, () => void probe())
+  }
+
+  #stopProbing(): void {
+    this.#probeTimer?.cancel()
+    this.#probeTimer = undefined
   }
 
   /** The worker is off the roster, or cannot claim any more. */
@@ -133,6 +181,7 @@ export class Claims {
     cancelTimers(entry)
     entry.holder?.onDeposed(key)
     entry.locks.loseAll(reason)
+    if (this.isEmpty) this.#stopProbing()
     this.#options.onChange()
   }
 
@@ -160,7 +209,8 @@ export class Claims {
       locks,
       leaderEpoch,
       holder: undefined,
-      hasLeader: true,
+      leaderId: undefined,
+      lockDurationMs: 0,
       expiry: undefined,
       stopTimer: undefined,
     }

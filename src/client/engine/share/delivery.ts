@@ -5,6 +5,15 @@ import type { FetchedRecord } from '../consumer/batches.ts'
 /** A job outcome needs a broker that knows it. Others take it for an acceptance or a release. */
 export type Outcome = 'accept' | 'release' | 'reject' | Exclude<JobOutcome, 'cancel' | 'resume'>
 
+/** The result of a renewal that was asked for. The broker also rejects one if the group forbids renewals. */
+export type Renewal = 'renewed' | 'rejected' | 'lost'
+
+/** The lock of a delivery, in its partition. */
+interface DeliveryLock {
+  settle(outcome: Outcome, delayMs: number): void
+  renew(): Promise<Renewal>
+}
+
 /** The facts about a job that only Rookery tells. */
 export interface JobFacts {
   /** The attempts that have failed. */
@@ -54,7 +63,7 @@ export class Delivery {
   onLost: ((error: LockLostError) => void) | undefined
   /** True from the moment at which `onLost` is due. */
   isLost = false
-  readonly #onSettled: (outcome: Outcome, delayMs: number) => void
+  readonly #lock: DeliveryLock
   #isSettled = false
 
   constructor(
@@ -62,19 +71,24 @@ export class Delivery {
     topicId: Uuid,
     deliveryCount: number,
     facts: JobFacts | undefined,
-    onSettled: (outcome: Outcome, delayMs: number) => void,
+    lock: DeliveryLock,
   ) {
     this.facts = facts
     this.record = record
     this.topicId = topicId
     this.deliveryCount = deliveryCount
-    this.#onSettled = onSettled
+    this.#lock = lock
+  }
+
+  /** Renews the lock with a request that is sent after this call. This process may have been paused since the last one. */
+  async renew(): Promise<Renewal> {
+    return this.isLost ? 'lost' : await this.#lock.renew()
   }
 
   /** Only the first call counts. */
   settle(outcome: Outcome, delayMs = 0): void {
     if (this.#isSettled) return
     this.#isSettled = true
-    this.#onSettled(outcome, Math.ceil(delayMs))
+    this.#lock.settle(outcome, Math.ceil(delayMs))
   }
 }

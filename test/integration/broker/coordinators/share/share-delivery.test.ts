@@ -477,6 +477,7 @@ describe('dead letters', () => {
       record: copies ? [`k${offset}`, `v${offset}`] : [undefined, undefined],
       ...{ topic: 'jobs', partition: '0', offset: `${offset}`, group: groupId, 'delivery.count': `${count}`, message },
       'topic.id': expect.stringMatching(/^[\w-]{22}$/),
+      ...(copies && { timestamp: expect.stringMatching(/^\d{13}$/) }),
     })
     expect(await lettersAt(admin)).toEqual([
       letter(1, 1, 'Offset rejected by client.'),

@@ -2,6 +2,7 @@ import { Roster } from '../../../../../src/broker/coordinators/share/roster.ts'
 import { ShareSession as BrokerSession } from '../../../../../src/broker/coordinators/share/share-sessions.ts'
 import { ShareStateMachine } from '../../../../../src/broker/coordinators/share/state-machine.ts'
 import { CutOff } from '../../../../../src/broker/node/failover/cut-off.ts'
+import { BrokerReach } from '../../../../../src/client/engine/share/broker-reach.ts'
 import { Claims } from '../../../../../src/client/engine/share/claims.ts'
 import { PartitionLocks } from '../../../../../src/client/engine/share/partition-locks.ts'
 import { replacing, together } from '../../../simulator/cluster/replacing.ts'
@@ -37,7 +38,11 @@ export const failoverBugs: Readonly<Record<string, PlantedBug>> = {
     property: /^(a \w+ job does not begin again|no signal is aborted|limit of running jobs)/,
   },
   'a lock expires while no broker leads': {
-    install: () => replacing(Claims, 'onLeft', (onLeft, [key]) => onLeft(key, 'The leader is gone')),
+    install: () =>
+      together(
+        replacing(BrokerReach, 'isSoleBroker', () => false),
+        replacing(BrokerReach, 'probe', async () => new Map()),
+      ),
     property: 'no signal is aborted',
   },
   'a dead worker stays on the roster': {
