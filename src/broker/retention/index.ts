@@ -8,8 +8,8 @@
  *
  * Invariants:
  * - Every rule here only keeps records for longer. None removes a record that the topic's settings keep.
- * - No hold applies on a full disk, which only retention can free. A pause doesn't either, except to a follower, which asks its
- *   leader to resume retention instead of moving its own log start.
+ * - A hold also applies on a full disk. A pause doesn't, except to a follower, which asks its leader to resume retention instead
+ *   of moving its own log start.
  * - DeleteRecords, the deletion of a topic and a follower's move to its leader's log start do not ask: those were decided elsewhere.
  */
 

@@ -11,7 +11,7 @@
  * The first two are pauses. They spare internal topics, whose coordinators would take longer to load. They end for a partition
  * when the disk of its leader or of a follower is nearly full. A follower never moves its own log start by retention during a
  * pause, even on a full disk: it asks its leader (see `FullFollowers`). If the partition has no leader, each full replica deletes.
- * The next two are holds. The last one is part of the settings that a log gets: see `agreed-defaults.ts`.
+ * The next two are holds, which also apply on a full disk: it refuses writes instead. The last one is part of the settings that a log gets: see `agreed-defaults.ts`.
  * Local copies of uploaded segments are always free to go.
  */
 
@@ -88,11 +88,10 @@ export class KeepReasons implements RetentionKeeper {
   }
 
   holdsOf(log: KeptLog): Promise<readonly RetentionHold[]> | undefined {
-    const { topicId, partition, config, isOnline } = log
-    const { cleanupPolicy, retentionMs, mirror } = config
-    if (!isOnline || !cleanupPolicy.delete || !Number.isFinite(retentionMs)) return undefined
+    const { cleanupPolicy, retentionMs, mirror } = log.config
+    if (!cleanupPolicy.delete || !Number.isFinite(retentionMs)) return undefined
     if (mirror?.hasSource === true) return Promise.resolve([{ offset: 0, extensionMs: Number.POSITIVE_INFINITY }])
-    const asking = this.#queueHolds(topicId, partition)
+    const asking = this.#queueHolds(log)
     const ofClock = this.#options.clockHoldOf?.(log)
     return ofClock === undefined ? asking : Promise.resolve(asking ?? []).then((holds) => [...holds, ofClock])
   }

@@ -1,8 +1,8 @@
-import { type MetadataImage, noLeader } from '../../control-plane/metadata/index.ts'
+import { isMarkedQueue, type MetadataImage, noLeader } from '../../control-plane/metadata/index.ts'
 import { type BrokerCondition, type Offset, partitionName, type Uuid } from '../../foundation/base/index.ts'
 import { shareStateTopic } from '../../foundation/config/index.ts'
 import type { Clock } from '../../foundation/platform/index.ts'
-import type { RetentionHold } from '../../storage/log/index.ts'
+import type { KeptLog, RetentionHold } from '../../storage/log/index.ts'
 
 interface ShareStart {
   readonly topicId: Uuid
@@ -12,7 +12,9 @@ interface ShareStart {
   readonly activeAtMs: number
 }
 
-type QueueHolds = (topicId: Uuid, partition: number) => Promise<readonly RetentionHold[]> | undefined
+type QueueHolds = (
+  log: Pick<KeptLog, 'topicId' | 'partition' | 'isOnline'>,
+) => Promise<readonly RetentionHold[]> | undefined
 
 export interface HoldOptions {
   readonly image: () => MetadataImage
@@ -23,9 +25,11 @@ export interface HoldOptions {
   readonly extensionMs: number
 }
 
+/** By topic id and partition. */
+type Starts = ReadonlyMap<string, readonly ShareStart[]>
+
 interface Answer {
-  /** By topic id and partition. */
-  readonly starts: Promise<Map<string, ShareStart[]> | undefined>
+  readonly starts: Promise<Starts | undefined>
   /** The settings at the time of the question. An answer from before a copy's promotion may lack that copy's groups. */
   readonly configs: MetadataImage['configs']
   validUntilMs: number
@@ -36,18 +40,26 @@ const maxAgeMs = 1000
 
 /**
  * Holds the records that a share group has not finished. A group that has had a consumer or a pause within the extension
- * holds them whatever their age. Any other holds them for that long beyond `retention.ms`. While a coordinator does not
- * answer, all records are held.
+ * holds them whatever their age. Any other holds them for that long beyond `retention.ms`, and so does a queue that has no group.
+ *
+ * While a coordinator does not answer, all records are held. But a full disk may be the reason, and only retention can free
+ * it. So there the last answer counts, and without one, only the topics that are marked as queues are held.
  */
 export function queueHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): QueueHolds {
   let known: Answer | undefined
+  let lastStarts: Starts | undefined
   const read = async (onAnswered: () => void) => {
     const starts = await shareStarts().catch(() => undefined)
     onAnswered()
-    return starts && Map.groupBy(starts, ({ topicId, partition }) => partitionName(topicId, partition))
+    if (starts === undefined) return undefined
+    lastStarts = Map.groupBy(starts, ({ topicId, partition }) => partitionName(topicId, partition))
+    return lastStarts
   }
-  return (topicId, partition) => {
-    if (extensionMs === 0 || image().topics.byName(shareStateTopic) === undefined) return undefined
+  return ({ topicId, partition, isOnline }) => {
+    if (extensionMs === 0) return undefined
+    const isQueue = isMarkedQueue(image(), topicId)
+    const withoutGroup = isQueue ? [{ offset: 0, extensionMs }] : []
+    if (image().topics.byName(shareStateTopic) === undefined) return isQueue ? Promise.resolve(withoutGroup) : undefined
     const { configs } = image()
     if (known?.configs !== configs || clock.monotonic() > known.validUntilMs) {
       const starts = read(() => {
@@ -56,12 +68,15 @@ export function queueHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOpt
       const answer: Answer = { starts, configs, validUntilMs: Number.POSITIVE_INFINITY }
       known = answer
     }
-    return known.starts.then((starts) => {
-      if (starts === undefined) return [{ offset: 0, extensionMs: Number.POSITIVE_INFINITY, isGuess: true }]
-      return (starts.get(partitionName(topicId, partition)) ?? []).map(({ startOffset, activeAtMs }) => {
+    return known.starts.then((answered) => {
+      const starts = answered ?? (isOnline ? undefined : lastStarts)
+      if (starts === undefined)
+        return isOnline || isQueue ? [{ offset: 0, extensionMs: Number.POSITIVE_INFINITY, isGuess: true }] : []
+      const holds = starts.get(partitionName(topicId, partition))?.map(({ startOffset, activeAtMs }) => {
         const isActive = clock.now() - activeAtMs < extensionMs
         return { offset: startOffset, extensionMs: isActive ? Number.POSITIVE_INFINITY : extensionMs }
       })
+      return holds ?? withoutGroup
     })
   }
 }

@@ -1,5 +1,5 @@
-import { suggested } from '../../foundation/base/index.ts'
-import { ErrorCode } from '../../foundation/protocol/index.ts'
+import { RookeryError, suggested } from '../../foundation/base/index.ts'
+import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
 import { type Cluster, createTopics, knownOrCreated, type TopicMetadata, UnknownTopicError } from '../engine/index.ts'
 import { invalid } from './options.ts'
 
@@ -20,6 +20,21 @@ export async function ensureQueueTopic(
     })
     return await cluster.retrying(() => cluster.topic(name), { topicExists: true })
   })
+}
+
+/**
+ * Tells the brokers that these topics are queues, so that they keep jobs which no worker has seen yet. Kafka and 0.14 ignore
+ * that, and a queue works without it.
+ */
+export async function markAsQueues(cluster: Cluster, queueTopics: readonly string[]): Promise<void> {
+  try {
+    await cluster.askAny(async (broker) => {
+      if (broker.serves(apis.IncrementalAlterConfigs, 1))
+        await broker.call(apis.IncrementalAlterConfigs, { resources: [], validateOnly: false, queueTopics })
+    })
+  } catch (error) {
+    if (!(error instanceof RookeryError)) throw error
+  }
 }
 
 /** Another count would map keys to other partitions, and multiply the limits of a group. */

@@ -21,7 +21,7 @@ import {
   durationMsOf,
   invalid,
 } from './options.ts'
-import { ensureQueueTopic, requirePartitions } from './queue-topic.ts'
+import { ensureQueueTopic, markAsQueues, requirePartitions } from './queue-topic.ts'
 import { ScheduleWatch } from './schedule-watch.ts'
 import type { AddedJob, AddOptions, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
 
@@ -67,9 +67,12 @@ async function open(
   const lists = new JobLists(cluster, topic, track?.group)
   const watch = new ScheduleWatch(cluster, topic)
   let hasScheduleTopic = false
+  let markedId: string | undefined
   const findTopic = async (name: string) => {
     // A new cluster lacks the queue's topic too, and a delayed job would never reach it.
     const target = await ensureQueueTopic(cluster, topic, partitions)
+    if (markedId !== target.topicId) await markAsQueues(cluster, [topic])
+    markedId = target.topicId
     if (name === topic) return target
     const scheduleTopic = await cluster.retrying(() => ensureScheduleTopic(cluster, topic))
     watch.confirm()

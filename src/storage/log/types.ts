@@ -230,7 +230,7 @@ export interface PartitionLog {
    * `CorruptBatchError`.
    */
   startWithin(records: Buffer): Promise<void>
-  /** Undefined on a full disk too, which retention must be able to free. */
+  /** Undefined if nothing can hold its records. */
   retentionHolds(): ReturnType<RetentionKeeper['holdsOf']>
   /** See `RetentionKeeper.pauseOf`. */
   readonly isRetentionPaused?: boolean

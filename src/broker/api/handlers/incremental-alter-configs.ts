@@ -2,6 +2,7 @@ import type { ConfigChange } from '../../../control-plane/coordination/index.ts'
 import { apis, configOperations } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { allRefused, alterResources } from '../configs/config-resources.ts'
+import { markQueues } from '../configs/queue-marks.ts'
 
 /**
  * IncrementalAlterConfigs, 0 to 1.
@@ -16,7 +17,8 @@ export const incrementalAlterConfigs = defineApi({
   api: apis.IncrementalAlterConfigs,
   versions: { min: 0, max: 1 },
   access: { list: { kind: 'topic', requestFields: ['resources'], responseField: 'responses' }, each: 'alterConfigs' },
-  async handle({ resources, validateOnly }, context) {
+  async handle({ resources, validateOnly, queueTopics }, context) {
+    if (!validateOnly) markQueues(queueTopics, context)
     const responses = await alterResources(
       resources,
       ({ configs }) => {

@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../encoding/message.ts'
-import { array, boolean, int8, int16, int32, string } from '../encoding/schema.ts'
+import { array, arrayOf, boolean, int8, int16, int32, string } from '../encoding/schema.ts'
 import { mirrorFence } from './mirror-fence.ts'
 
 export const IncrementalAlterConfigsRequest = request({
@@ -19,6 +19,8 @@ export const IncrementalAlterConfigsRequest = request({
     }),
     validateOnly: boolean(),
     mirrorFence: mirrorFence('1+'),
+    /** Rookery's own: the topics that the client uses as job queues. Kafka and 0.14 ignore it. */
+    queueTopics: arrayOf(string(), { versions: '1+', ignorable: true, tag: 10_001 }),
   },
 })
 export type IncrementalAlterConfigsRequest = MessageType<typeof IncrementalAlterConfigsRequest>

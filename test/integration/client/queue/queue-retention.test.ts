@@ -47,6 +47,31 @@ test.for([false, true])('jobs outlive retention.ms until they are finished (tier
   await site.untilExpired('jobs')
 })
 
+test('a queue that has never had a worker keeps its jobs for the extension, and no longer', async () => {
+  const topics = ['early', 'late', 'other'].map((name) => ({ name, configs: { 'retention.ms': dayMs } }))
+  const config = { 'log.retention.check.interval.ms': dayMs / 4, 'log.retention.share.extension.ms': 3 * dayMs }
+  await using broker = await startBroker({ topics, clock: 'manual', config })
+  const untilExpired = (topic: string) =>
+    until(async () => {
+      await broker.clock.advance(60_000)
+      return (await broker.records(topic)).length === 0
+    }, `${topic} has expired`)
+  for (const topic of ['early', 'late']) {
+    await using queue = await openQueue({ bootstrapServers: broker.brokers, topic })
+    await queue.add('mail')
+  }
+  await broker.produce('other', { value: 'x' })
+  await broker.clock.advance(2 * dayMs)
+  await untilExpired('other')
+  const values: string[] = []
+  const options = { bootstrapServers: broker.brokers, topic: 'early', group: 'workers' }
+  await using _worker = await work(options, (job) => values.push(job.json()))
+  await until(() => values.length === 1, 'the job has run')
+  expect(await broker.records('late')).toHaveLength(1)
+  await broker.clock.advance(3 * dayMs)
+  await untilExpired('late')
+})
+
 test('jobs that outlast the extension too are counted as skipped', async () => {
   await using site = await setUp(false)
   await site.broker.clock.advance(5 * dayMs)
