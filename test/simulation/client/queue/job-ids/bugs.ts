@@ -1,9 +1,12 @@
 import { GroupLimits } from '../../../../../src/broker/coordinators/share/group-limits.ts'
 import { LeadershipProofs } from '../../../../../src/broker/replication/index.ts'
+import { ChangeRequests } from '../../../../../src/broker/schedule/change-requests.ts'
+import type { Change } from '../../../../../src/broker/schedule/id-changes.ts'
 import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
 import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
 import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
+import { keptKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
 import { replacing } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
@@ -11,6 +14,10 @@ import type { PlantedBug } from '../../../simulator/series.ts'
 const isKind = (key: Buffer, kind: string) => key.toString('latin1', 1).startsWith(`${kind}:`)
 const without = (changed: object) => () =>
   replacing(GroupLimits, 'allowance', (allowance, [limits, locks]) => allowance({ ...limits, ...changed }, locks))
+
+const changing = (vary: (change: Change) => Change) => () =>
+  replacing(ChangeRequests, 'ask', (ask, [changes, check]) => ask(changes.map(vary), check))
+const boundTo = (owner: object, value: unknown) => (typeof value === 'function' ? value.bind(owner) : value)
 
 export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
   'a hold counts although its job has freed it': {
@@ -52,6 +59,36 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
         return lookUp(id, isWorkers ? names.slice(0, 1) : names, afterOffset)
       }),
     property: 'a cancelled job does not begin',
+  },
+  'a retry takes no hold': {
+    install: changing((change) => ({ ...change, terms: change.terms?.replace('"unique"', '"other"') ?? null })),
+    property: 'one order',
+  },
+  'a job is run now by a request that only looks': {
+    install: changing((change) => (change.kind === 'resume' ? { ...change, kind: 'forget' } : change)),
+    property: 'one order',
+  },
+  'a change does not wait for the unread records of its id': {
+    install: () =>
+      replacing(ChangeRequests, 'carryOut', (carryOut, [parts, config]) => {
+        const log = new Proxy(parts.log, {
+          get: (own, name) => (name === 'hasUnsettled' ? false : boundTo(own, Reflect.get(own, name))),
+        })
+        return carryOut({ ...parts, log }, config)
+      }),
+    property: /^(one order|a cancelled job does not begin|the last state is returned)/,
+  },
+  'a job that is done is stored as failed': {
+    install: () =>
+      replacing(KeptRecords, 'write', (write, [records]) =>
+        write(
+          records.map((each) => ({
+            ...each,
+            key: keptKey(each.key!.toString('latin1', 1).replace(/^done:/, 'failed:')),
+          })),
+        ),
+      ),
+    property: /^(one order|a state is true)/,
   },
   'a paused group gets jobs': { install: without({ sharePaused: false }), property: 'pause' },
   'the limit of running jobs is one too high': {

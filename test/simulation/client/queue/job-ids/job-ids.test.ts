@@ -6,12 +6,21 @@ import { runJobIds } from './run.ts'
 
 describe('jobs that are addressed by their id', { timeout }, () => {
   test('keep their guarantees while brokers and workers fail', async () => {
-    const least = { dropped: 1, reads: 1, cancelled: 1, brokerFaults: 1, jobsAtLimit: 1 }
+    const least = { dropped: 1, reads: 1, cancelled: 1, brokerFaults: 1, jobsAtLimit: 1, sharedCalls: 1 }
     await expectSeedsPass(['job-ids'], { seeds: 1, least })
   })
 
   test('keep them through lost locks, open transactions and pauses', { tags: 'long' }, async () => {
-    const least = { lostLocks: 1, transactions: 1, pauses: 1, aborts: 1, cancelledWhileRunning: 1 }
+    const least = {
+      lostLocks: 1,
+      transactions: 1,
+      pauses: 1,
+      aborts: 1,
+      cancelledWhileRunning: 1,
+      retries: 1,
+      clears: 1,
+      deadCallers: 1,
+    }
     await expectSeedsPass(['job-ids'], { seeds: scaled(10), least })
   })
 
