@@ -16,7 +16,8 @@ export const redis: System = {
   start: async (site) => (site.nodeCount > 1 ? [] : [...(await start(site, true)), ...(await start(site, false))]),
 }
 
-async function start(site: Site, syncs: boolean): Promise<Side[]> {
+/** Resolves when the server answers. */
+export async function startRedis(site: Site, syncs: boolean) {
   const port = (await freePorts(1))[0]!
   const dir = mkdtempSync(join(site.directory, 'redis-'))
   const settings = { bind: host, port, dir, save: '', appendonly: 'yes', appendfsync: syncs ? 'always' : 'everysec' }
@@ -28,6 +29,12 @@ async function start(site: Site, syncs: boolean): Promise<Side[]> {
   // The client connects again until the server listens.
   const admin = connect(port).on('error', () => undefined)
   const version = /redis_version:(\S+)/.exec(await admin.info('server').finally(() => admin.disconnect()))![1]
+  return { connection: { host, port }, pid, version }
+}
+
+async function start(site: Site, syncs: boolean): Promise<Side[]> {
+  const { connection, pid, version } = await startRedis(site, syncs)
+  const { port } = connection
   const mode = syncs ? 'syncs' : 'no sync'
   const bullmq = `BullMQ ${requireRival('./node_modules/bullmq/package.json').version} on Redis, ${mode}`
   return [

@@ -8,6 +8,7 @@ import type { Figures } from '../report/rows.ts'
 import { megabyte } from '../rig/machine.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
 import { calls, commands, group, routesOf, topic, track, value } from './calls.ts'
+import { cleanInBullmq, clearedStates, fillToClear } from './clearing.ts'
 
 const jobCounts = [100_000, 1000]
 /** A partition locks only a few thousand jobs at a time, so this state does not grow. */
@@ -20,7 +21,10 @@ const timeoutMs = 900_000
  * The queue has 1,000 or 100,000 jobs of 1 kB in each of the states done, failed, waiting and scheduled. A figure that grows with
  * them shows a call that reads or keeps jobs which it does not return.
  *
- * Each call runs twice in a new process, and "kB held" is what that still has afterwards, with the last result. The figures of a
+ * The rows `clear` have a queue of their own for each state, with as many tracked, unique jobs. BullMQ's `clean` runs beside them
+ * if `scripts/install-rivals.sh` has installed it.
+ *
+ * Each other call runs twice in a new process, and "kB held" is what that still has afterwards, with the last result. The figures of a
  * command include its start, from the sources. The console runs in the node, so only the node's figures tell of it.
  */
 export async function run({ rows = '', columns = '', results }: Context): Promise<void> {
@@ -31,7 +35,6 @@ export async function run({ rows = '', columns = '', results }: Context): Promis
     const [httpPort] = await freePorts(1)
     await using node = await MeteredCluster.rookery({ args: ['--http-port', `${httpPort}`] })
     const address = `127.0.0.1:${node.port}`
-    await using filled = await fillQueue(address, jobCount)
     const measure = async (name: string, action: () => Promise<Figures>) => {
       if (!isChosen(name, rows)) return
       await node.begin()
@@ -39,6 +42,15 @@ export async function run({ rows = '', columns = '', results }: Context): Promis
       const { cpuSeconds, rssBytes } = await node.end()
       results.add(name, column, { ...figures, 'ms node': 1000 * cpuSeconds, 'MB node': rssBytes / megabyte })
     }
+    for (const state of clearedStates.filter((each) => isChosen(`clear ${each}`, rows))) {
+      await fillToClear(address, state, jobCount)
+      const args = [address, state, `${jobCount}`]
+      await measure(`clear ${state}`, () => runMetered(join(import.meta.dirname, 'clearer.ts'), args))
+      const rival = await cleanInBullmq(state, jobCount)
+      if (rival !== undefined) results.add(`clear ${state}, BullMQ`, column, rival)
+    }
+    if (rows.split('|').every((text) => text.startsWith('clear'))) continue
+    await using filled = await fillQueue(address, jobCount)
     const measureCommand = (line: string) =>
       measure(`queues ${line}`, () => runMetered(rookeryMain, ['queues', ...line.split(' '), '-b', address]))
     for (const [route, input] of Object.entries(routesOf(filled.waitingName))) {

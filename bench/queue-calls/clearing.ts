@@ -1,0 +1,56 @@
+/** Clears a queue of tracked, unique jobs in each state, and does the same with BullMQ's `clean` if that is installed. */
+import { openQueue, work } from '../../src/queue.ts'
+import { until } from '../../test/support/condition.ts'
+import { temporaryFolder } from '../../test/support/temporary-folder.ts'
+import { redis, startRedis } from '../jobs/redis.ts'
+import { requireRival } from '../jobs/rival-servers.ts'
+import type { Figures } from '../report/rows.ts'
+import { value } from './calls.ts'
+
+export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
+type State = (typeof clearedStates)[number]
+
+const timeoutMs = 900_000
+const dayMs = 86_400_000
+const concurrency = 500
+
+/** Fills a queue that is named after the state, as its group is. Its worker is stopped afterwards. */
+export async function fillToClear(bootstrapServers: string, state: State, jobCount: number): Promise<void> {
+  const target = { bootstrapServers, topic: state, timeoutMs }
+  await using queue = await openQueue({ ...target, track: { group: state, for: '24h' } })
+  await using _worker = await work({ ...target, group: state, concurrency, onError() {} }, (job) => job.reject('Down'))
+  await queue.add(value)
+  await until(async () => (await queue.counts()).failed === 1, 'the group has begun', timeoutMs)
+  await queue.clear('failed')
+  if (state !== 'failed') await queue.pause(state)
+  const options = { unique: { for: '24h' }, delay: state === 'scheduled' ? dayMs : 0 }
+  await inParts(jobCount, (ids) => queue.addMany(ids.map((id) => ({ value, id, ...options }))))
+  await until(async () => (await queue.counts())[state]! >= jobCount, `all jobs are ${state}`, timeoutMs)
+}
+
+/** Undefined unless `scripts/install-rivals.sh` has installed Redis and BullMQ. Redis syncs each write. */
+export async function cleanInBullmq(state: State, jobCount: number): Promise<Figures | undefined> {
+  if (!redis.isInstalled) return undefined
+  await using folder = await temporaryFolder()
+  await using stack = new AsyncDisposableStack()
+  const { connection } = await startRedis({ nodeCount: 1, directory: folder.path, stack }, true)
+  const { Queue, Worker } = requireRival('bullmq')
+  const queue = stack.adopt(new Queue('jobs', { connection }), (each) => each.close())
+  const delay = state === 'scheduled' ? dayMs : 0
+  await inParts(jobCount, (ids) =>
+    queue.addBulk(ids.map((jobId) => ({ name: 'job', data: value, opts: { jobId, delay } }))),
+  )
+  if (state === 'failed') {
+    const worker = new Worker('jobs', () => Promise.reject(new Error('Down')), { connection, concurrency })
+    await until(async () => (await queue.getFailedCount()) === jobCount, 'all jobs have failed', timeoutMs)
+    await worker.close()
+  }
+  const startMs = performance.now()
+  const { length } = await queue.clean(0, 0, { waiting: 'wait', scheduled: 'delayed', failed: 'failed' }[state])
+  return { 'jobs/s': (1000 * length) / (performance.now() - startMs) }
+}
+
+async function inParts(jobCount: number, add: (ids: string[]) => Promise<unknown>): Promise<void> {
+  for (let first = 0; first < jobCount; first += 500)
+    await add(Array.from({ length: 500 }, (_, index) => `job-${first + index}`))
+}
