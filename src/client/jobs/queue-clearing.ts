@@ -78,9 +78,9 @@ async function clearFailed(cluster: Cluster, survey: QueueSurvey, { groupId, top
   for (const jobs of (await survey.failedList(groupId)).slices(groupId, topic)) {
     const { discarded, failures } = await discardJobs(cluster, groupId, jobs, { freesIds: true })
     count += discarded.length
+    const list = await survey.failedList(groupId, { isFresh: true })
     // Another caller may have taken a job off the list since.
-    const list = failures.length === 0 ? undefined : await survey.failedList(groupId, { isFresh: true })
-    const left = failures.find(({ name }) => list!.named(groupId, name) !== undefined)
+    const left = failures.find(({ name }) => list.named(groupId, name) !== undefined)
     if (left !== undefined) throw new UsageError(`Job ${left.name} was not cleared: ${left.error}`)
   }
   return count

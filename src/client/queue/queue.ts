@@ -223,7 +223,7 @@ async function open(
     },
     async clear(state, options = {}) {
       checkClearOptions(state, options)
-      return await call(() => Promise.allSettled([producer.idle()]).then(() => lists.clear(state, options.group)))
+      return await call(() => lists.clear(state, options.group))
     },
     async runNow(id, group) {
       if (group !== undefined) checkGroup(group)

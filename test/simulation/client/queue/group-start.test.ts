@@ -54,6 +54,14 @@ test('the next worker of a deleted group must say where to begin, also after a r
   expect(values()).toEqual(['done', 'new'])
 })
 
+test('the failed jobs of a deleted group can still be listed and cleared', async () => {
+  const { run, cluster, queue, workOff } = await setUpTracked()
+  await run(queue.add('fails')).then(() => workOff(reject))
+  await run(deleteGroup(cluster, 'workers'))
+  expect((await run(queue.list('failed', { group: 'workers' }))).jobs).toHaveLength(1)
+  expect(await run(queue.clear('failed', { group: 'workers' }))).toEqual({ cleared: 1 })
+})
+
 test('ten first workers that start together on a backlog all start', async () => {
   const { simulation, platform, target, lag } = await setUp(100)
   const options = { ...target, group: 'workers' }
