@@ -1,4 +1,5 @@
 import type { BrokerId } from '../base/index.ts'
+import { isLoopback } from '../base/index.ts'
 import type { TlsConfig } from '../platform/index.ts'
 import { normalizeGroupSettings } from './compat/group-settings.ts'
 import { applyTlsImageVariables } from './compat/tls-image-variables.ts'
@@ -179,11 +180,26 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
   if (zookeeper !== undefined) refuseScram(sasl, problems)
   const listenerTls = tls?.listeners ?? new Map()
   const peerHosts = [...voters, ...quorumBootstrapServers].map(({ host }) => host)
+  const ofOpenListener: ConfigProblem[] = []
   // Another mistake may only make a listener look open.
   const controllerPeers =
     runsAlone || problems.length > 0
       ? undefined
-      : resolveControllerPeers(listeners, listenerTls, { values, hasLogin, peerHosts }, { problems, warnings })
+      : resolveControllerPeers(
+          listeners,
+          listenerTls,
+          { values, hasLogin, peerHosts },
+          { problems: ofOpenListener, warnings },
+        )
+  // Kafka's examples for one broker name it as the only voter, on localhost. No other machine can have joined such a node.
+  const isLocal = !needsPeers && voters.length > 0 && peerHosts.every(isLoopback)
+  const closesOpenListener =
+    ofOpenListener.length > 0 && isLocal && listeners.controllerSecurity?.protocol === 'PLAINTEXT'
+  if (!closesOpenListener) problems.push(...ofOpenListener)
+  else
+    warnings.push(
+      `${listeners.controllerSecurity!.name} stays closed and this node runs alone. ${ofOpenListener[0]!.message}`,
+    )
   if (unreadable.size === 0) checkLikelyMistakes(values, given, { isAlone: runsAlone, nodeId }, { problems, warnings })
   if (problems.length > 0) throw new ConfigError(problems)
 
@@ -195,11 +211,11 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     values,
     nodeId,
     roles: Object.freeze(roles),
-    isAlone: runsAlone,
+    isAlone: runsAlone || closesOpenListener,
     logDirs: roles.broker ? configuredDirs : [metadataLogDir],
     metadataLogDir,
     listeners: Object.freeze(listeners.client),
-    controllerListeners: Object.freeze(isClosed ? [] : listeners.controller),
+    controllerListeners: Object.freeze(isClosed || closesOpenListener ? [] : listeners.controller),
     schemaRegistryListeners,
     listenerTls,
     controllerPeers,

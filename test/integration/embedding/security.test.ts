@@ -96,6 +96,13 @@ test("vitest's global setup provides the CA", async () => {
   await send(provided[0]!, app).finally(stop)
 })
 
+test('a second listener in config may be open', async () => {
+  const listeners = 'HOST://127.0.0.1:0,OPEN://127.0.0.1:0'
+  const config = { listeners, 'listener.security.protocol.map': 'HOST:SASL_SSL,OPEN:PLAINTEXT' }
+  await using broker = await startBroker({ topics, security: secured, config })
+  await send(broker, { ...app, mechanism: 'plain' })
+})
+
 test('listeners in config must have the protocol of the option', async () => {
   const listeners = 'HOST://127.0.0.1:0'
   const start = (map: string) =>

@@ -47,13 +47,22 @@ describe('a PLAINTEXT controller listener', () => {
   ]
 
   test.each([
-    ['localhost', 'broker,controller', acls],
+    ['localhost', 'broker', acls],
     ['kafka', 'broker,controller', ''],
     ['kafka', 'broker', ''],
     ['kafka', 'controller', acls],
   ])('on %s is refused for the roles %s with %j, unless the operator accepts it', (host, roles, line) => {
     expect(() => parse(node(host, roles, line))).toThrow('set allow.open.controller.listener=true')
     expect(parse(node(host, roles, line, 'allow.open.controller.listener=true')).warnings).toEqual([])
+  })
+
+  test('stays closed on a node with logins and ACLs that names itself on localhost as the only voter', () => {
+    const warnings = [expect.stringContaining('CONTROLLER stays closed')]
+    expect(parse(node('localhost', 'broker,controller', acls))).toMatchObject({
+      isAlone: true,
+      controllerListeners: [],
+      warnings,
+    })
   })
 
   test('on loopback may serve a node with logins and no ACLs', () => {
