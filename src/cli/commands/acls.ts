@@ -1,5 +1,5 @@
 import { type AclFilter, checkNewAcl, createAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
-import { maxChangesPerRequest } from '../../client/engine/index.ts'
+import { type Cluster, describeConfigs, maxChangesPerRequest } from '../../client/engine/index.ts'
 import {
   aclNameText,
   aclPatternOf,
@@ -8,8 +8,10 @@ import {
   dashed,
   newAclPatternOf,
   newAclPrincipalOf,
+  RookeryError,
   withoutStrayBlanks,
 } from '../../foundation/base/index.ts'
+import { superUsersOf } from '../../foundation/config/index.ts'
 import type { Acl } from '../../foundation/protocol/index.ts'
 import { namedResources, optionOf, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
 import { deleteOrNoteProgress } from '../acls/delete-or-note-progress.ts'
@@ -54,6 +56,8 @@ export async function add(options: AclOptions): Promise<void> {
   const acls = combinations({ ...options, host: withoutStrayBlanks(host) }, true) as Acl[]
   for (const acl of acls) checkNewAcl(acl, optionOf)
   await withCluster(options, async (cluster) => {
+    const superUsers = deny === undefined ? [] : await superUsersIn(cluster)
+    for (const acl of acls) checkNewAcl(acl, optionOf, superUsers)
     await createAcls(cluster, acls)
     await show(options, acls, () => `${aclTable(acls)}${counted(acls.length, 'ACL')} added\n`)
     await noteSchedulesOfAcls(
@@ -61,6 +65,15 @@ export async function add(options: AclOptions): Promise<void> {
       acls.filter(({ permission }) => permission === 'deny'),
     )
   })
+}
+
+/** Empty if the broker does not tell them, or this user may not ask. */
+async function superUsersIn(cluster: Cluster): Promise<string[]> {
+  const name = String((await cluster.refresh([])).brokers[0]?.nodeId)
+  const entries = await describeConfigs(cluster, { kind: 'broker', name }).catch((error: unknown) =>
+    error instanceof RookeryError ? [] : Promise.reject(error),
+  )
+  return superUsersOf({ superUsers: entries.find(({ key }) => key === 'super.users')?.value ?? '' })
 }
 
 export async function remove(options: AclOptions): Promise<void> {
