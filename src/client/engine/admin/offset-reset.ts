@@ -45,7 +45,9 @@ export async function planReset(
   const missing = missingPartition(to, 1 + Math.max(-1, ...topicPartitions.map(({ partition }) => partition)))
   if (missing !== undefined && topicPartitions.length > 0) {
     const names = [...new Set(topicPartitions.map(({ topic }) => topic))].join(', ')
-    throw new UsageError(`Partition ${missing} does not exist in ${names}`)
+    // `13:30` is offset 30 in partition 13.
+    const hint = 'byPartition' in to && to.byPartition.size === 1 && missing < 24 ? '. A time needs its date' : ''
+    throw new UsageError(`Partition ${missing} does not exist in ${names}${hint}`)
   }
   const firsts = await listOffsets(cluster, topicPartitions, earliest)
   const ranges = await startingOffsetsEach(cluster, topicPartitions, to, 0)

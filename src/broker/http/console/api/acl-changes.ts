@@ -2,6 +2,7 @@ import { checkNewAcl, createAcls, deleteAcls } from '../../../../client/engine/a
 import type { Cluster } from '../../../../client/engine/index.ts'
 import { anonymous } from '../../../../control-plane/security/index.ts'
 import { dashed, UsageError } from '../../../../foundation/base/index.ts'
+import { superUsersOf } from '../../../../foundation/config/index.ts'
 import { type Acl, aclOperations } from '../../../../foundation/protocol/index.ts'
 import type { CallContext } from './call.ts'
 import type { Input } from './input.ts'
@@ -12,12 +13,7 @@ const resourceTypes = Object.keys(aclOperations) as Acl['resourceType'][]
 
 /** Creates the ACLs of `add`, and then deletes those of `remove`. So an edit leaves no moment without either. */
 export async function changeAcls(input: Input, context: CallContext): Promise<object> {
-  const [added = [], listed = []] = ['add', 'remove'].map((name) => {
-    const list = input.has(name) ? input.list(name) : []
-    if (list.length > maxAcls) throw new UsageError(`${name}: expected at most ${maxAcls} ACLs, got ${list.length}`)
-    return list.map(aclOf)
-  })
-  for (const acl of added) checkNewAcl(acl, labelOf)
+  const [added, listed] = [newAclsOf(input, context), aclsIn(input, 'remove')]
   const removed = listed.filter((acl) => !added.some((each) => JSON.stringify(each) === JSON.stringify(acl)))
   const principal = await visitorOf(input, context)
   if (context.node.clientChecks?.authorizer === undefined) {
@@ -34,6 +30,29 @@ export async function changeAcls(input: Input, context: CallContext): Promise<ob
   }
   await withClient(change, undefined, user)
   return {}
+}
+
+/** Says why `changeAcls` would refuse the ACLs of `add`. */
+export async function previewAcls(input: Input, context: CallContext): Promise<{ readonly refusal: string | null }> {
+  try {
+    newAclsOf(input, context)
+    return { refusal: null }
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    return { refusal: error.message }
+  }
+}
+
+function newAclsOf(input: Input, { node }: CallContext): Acl[] {
+  const acls = aclsIn(input, 'add')
+  for (const acl of acls) checkNewAcl(acl, labelOf, superUsersOf(node.config.values))
+  return acls
+}
+
+function aclsIn(input: Input, name: string): Acl[] {
+  const list = input.has(name) ? input.list(name) : []
+  if (list.length > maxAcls) throw new UsageError(`${name}: expected at most ${maxAcls} ACLs, got ${list.length}`)
+  return list.map(aclOf)
 }
 
 /** Every field is required. In a deletion, a missing one would match all ACLs. */

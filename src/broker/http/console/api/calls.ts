@@ -1,4 +1,4 @@
-import { changeAcls } from './acl-changes.ts'
+import { changeAcls, previewAcls } from './acl-changes.ts'
 import { clients } from './clients.ts'
 import { cluster, consoles, disks, settings, status, trouble } from './cluster.ts'
 import { schemaExample } from './encoding.ts'
@@ -13,7 +13,7 @@ import { deleteSchema, previewSchema, registerSchema, setCompatibility } from '.
 import { subject, subjects } from './schemas.ts'
 import { acls, users } from './security.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic, emptyTopic, previewAlterTopic } from './topic-changes.ts'
-import { topic, topics, topicUsage } from './topics.ts'
+import { topic, topicIdentity, topics, topicUsage } from './topics.ts'
 import { traffic } from './traffic.ts'
 import { transactions } from './transactions.ts'
 
@@ -32,6 +32,7 @@ export const questions = {
   topics,
   topicUsage,
   topic,
+  topicIdentity,
   previewAlterTopic,
   messages,
   message,
@@ -48,6 +49,7 @@ export const questions = {
   transactions,
   users,
   acls,
+  previewAcls,
 }
 
 /** Calls that a read-only console refuses. */

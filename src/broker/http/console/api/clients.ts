@@ -40,10 +40,9 @@ export async function clients(
   return { ...load, clients: rows }
 }
 
-function isOwn({ user, clientId }: NodeClient): boolean {
-  return (
-    user === '(http)' ||
-    clientId.split(':')[0] === consoleClientId ||
-    /^broker-(?:\d*\*|\d+(?:-fetcher|-registry)?)$/.test(clientId)
-  )
+/** An id alone is no proof, because an application may be called `broker-7`. A link between brokers also names its software. */
+function isOwn({ user, clientId, software }: NodeClient): boolean {
+  if (/^rookery-(?:broker|follower) /.test(software)) return clientId.startsWith('broker-')
+  const isOfNode = clientId.split(':')[0] === consoleClientId || /^broker-\d+-registry$/.test(clientId)
+  return user === '(http)' || (isOfNode && software.startsWith('rookery-client '))
 }

@@ -30,9 +30,9 @@ export async function decodingFor(context: CallContext, cluster: Cluster): Promi
   const decoder = await decoderOf(context)
   if (decoder === undefined) return undefined
   const readSchemas = async () => {
-    const { problem } = await readInto(decoder, cluster, context, () => true)
+    const { problems } = await readInto(decoder, cluster, context, () => true)
     // The records are still shown, as bytes.
-    if (problem !== null) context.logger.debug({ reason: problem }, 'schemas cannot be read')
+    if (problems.length > 0) context.logger.debug({ reason: problems[0] }, 'schemas cannot be read')
   }
 
   // Once is enough: a schema is older than its records, and a call reads only records that existed when it began.
@@ -53,14 +53,14 @@ export interface SchemasCopy {
   readonly nextOffset: number
   /** The end of `_schemas` was not reached in time. The next call goes on from there. */
   readonly isLoading: boolean
-  /** The reason why `state` may be out of date. */
-  readonly problem: string | null
+  /** The reasons why `state` may be out of date. */
+  readonly problems: readonly string[]
 }
 
 /** Brings the copy of `_schemas` up to date. It is empty if there is no such topic. */
 export async function currentSchemas(context: CallContext): Promise<SchemasCopy> {
   const decoder = await decoderOf(context)
-  if (decoder === undefined) return { state: new SchemaState(), nextOffset: 0, isLoading: false, problem: null }
+  if (decoder === undefined) return { state: new SchemaState(), nextOffset: 0, isLoading: false, problems: [] }
   const { clock } = context.platform
   const endMs = clock.monotonic() + maxStepMs
   const startOffset = decoder.nextOffset
@@ -89,18 +89,22 @@ async function readInto(
   cluster: Cluster,
   { platform }: CallContext,
   mayGoOn: () => boolean,
-): Promise<Pick<SchemasCopy, 'isLoading' | 'problem'>> {
+): Promise<Pick<SchemasCopy, 'isLoading' | 'problems'>> {
+  const failure = (reason: string) => ({
+    isLoading: false,
+    problems: [`Schemas may be missing or out of date: ${reason}`],
+  })
   try {
     const { ranges } = await readableRanges(cluster, [schemasTopic], 0)
-    if (ranges.length === 0) return { isLoading: false, problem: `The topic ${schemasTopic} has no leader` }
+    if (ranges.length === 0) return failure(`The topic ${schemasTopic} has no leader`)
     const unread = ranges.map((range) => ({ ...range, nextOffset: Math.max(range.nextOffset, decoder.nextOffset) }))
     const { finished } = await readGently(cluster, platform, unread, {
       take: (records) => decoder.apply(records),
       mayGoOn,
     })
-    return { isLoading: finished.size === 0 && !mayGoOn(), problem: null }
+    return { isLoading: finished.size === 0 && !mayGoOn(), problems: [] }
   } catch (error) {
     if (!(error instanceof RookeryError)) throw error
-    return { isLoading: false, problem: error.message }
+    return failure(error.message)
   }
 }

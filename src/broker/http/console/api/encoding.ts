@@ -66,10 +66,10 @@ async function findSchema(
   name: string,
   context: CallContext,
 ): Promise<{ id: number; source: SchemaSource } | undefined> {
-  const { state, isLoading, problem } = await currentSchemas(context)
+  const { state, isLoading, problems } = await currentSchemas(context)
   // An old copy may have another latest version.
-  if (isLoading || problem !== null) {
-    throw new ClusterUnreachableError(problem ?? 'The schemas are still being read: try again', { retriable: true })
+  if (isLoading || problems.length > 0) {
+    throw new ClusterUnreachableError(problems[0] ?? 'The schemas are still being read: try again', { retriable: true })
   }
   const isGuid = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/.test(name)
   const id = /^\d+$/.test(name) ? Number(name) : isGuid ? state.versionsOfGuid(name)[0]?.id : state.latestId(name)

@@ -20,16 +20,17 @@ import {
   readersOf,
   surveyGroups,
 } from '../../../../client/engine/index.ts'
-import { partitionName, RookeryError, UsageError } from '../../../../foundation/base/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../../../foundation/base/index.ts'
 import type { CallContext } from './call.ts'
 import { readGently } from './gentle-reader.ts'
 import type { Sample } from './history.ts'
-import { topicNamed } from './image.ts'
+import { requireSameTopic, topicNamed } from './image.ts'
 import type { Input } from './input.ts'
 import { type JobEffect, withJobEffects } from './job-effects.ts'
 import { type SortValue, sortedBy } from './order.ts'
 import { nameFilter, type Page, pageOf } from './paging.ts'
 import type { Stall } from './stalls.ts'
+import { CallRefusedError } from './visitor.ts'
 
 const samplesInList = 30
 /** A list looks for partitions without a commit in this many of its groups. */
@@ -85,7 +86,7 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
     const query = [topic, sort, isDescending, input.has('page') && input.number('page'), input.text('filter', '')]
     const { page, problems } = await surveys.take(`groups ${query}`, input, walk, ({ itemCount }) => itemCount)
     const unread = new Map(page.rows.map(({ groupId }) => [groupId, [] as Range[]]))
-    const rows = await groupLags(
+    const lags = await groupLags(
       cluster,
       page.rows,
       undefined,
@@ -97,6 +98,11 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
           .push({ topic: topicPartition.topic, partition: topicPartition.partition, nextOffset, endOffset })
       },
     )
+    const deletedAfter = await deletedCounter(cluster, [...unread.values()].flat())
+    const rows = lags.map((row) => {
+      const deleted = unread.get(row.groupId)!.reduce((sum, range) => sum + deletedAfter(range, range.nextOffset), 0)
+      return { ...row, lag: row.lag && Math.max(0, row.lag - deleted) }
+    })
     const mayLackCommits = rows.filter(
       ({ state, type, lag, uncommittedPartitions }) =>
         state === 'Stable' && type !== 'share' && (lag === null || uncommittedPartitions > 0),
@@ -128,6 +134,16 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
       .slice(0, 1),
   })
   return { ...list, rows: list.rows.map(withTrend) }
+}
+
+/** The function counts the offsets from a committed one on that were deleted. Nobody can read them, so they are no lag. */
+async function deletedCounter(cluster: Cluster, topicPartitions: readonly TopicPartition[]) {
+  const distinct = new Map(topicPartitions.map((each) => [partitionName(each), each]))
+  const firsts = await probeOffsets(cluster, [...distinct.values()], earliest)
+  return (topicPartition: TopicPartition, committedOffset: number | null): number => {
+    const first = firsts.get(partitionName(topicPartition))
+    return typeof first === 'number' ? Math.max(0, first - (committedOffset ?? first)) : 0
+  }
 }
 
 /** The records of the partitions that a member reads, and in which the group has never committed. */
@@ -197,12 +213,19 @@ export async function group(input: Input, context: CallContext): Promise<GroupDe
   const groupId = input.text('group')
   const { found, uncommitted } = await withClient(async (cluster) => {
     const described = await describeGroup(cluster, groupId)
+    // The lag of a share group comes from its leaders, which know what was deleted.
+    const behind = described.offsets.filter((each) => each.lag && described.type !== 'share')
+    const deletedAfter = await deletedCounter(cluster, behind)
+    const offsets = described.offsets.map((each) => ({
+      ...each,
+      lag: each.lag && Math.max(0, each.lag - deletedAfter(each, each.committedOffset)),
+    }))
     return {
-      found: await withAllPartitions(cluster, described),
+      found: await withAllPartitions(cluster, { ...described, offsets }),
       uncommitted: await uncommittedRanges(cluster, described),
     }
   })
-  if (found.state === 'Dead') throw new UsageError(`There is no group ${groupId}`)
+  if (found.state === 'Dead') throw new CallRefusedError(404, `There is no group ${groupId}`)
   const committed = found.offsets.filter(({ committedOffset }) => committedOffset !== null)
   const isKnown = committed.length > 0 && committed.every((each) => each.lag !== null)
   const lag = isKnown ? committed.reduce((sum, each) => sum + each.lag!, 0) : null
@@ -228,8 +251,15 @@ export async function group(input: Input, context: CallContext): Promise<GroupDe
   }
 }
 
+interface PlannedReset extends OffsetReset {
+  readonly topicId: string
+  /** Offsets from the committed one on that were deleted. */
+  readonly deletedCount: number
+  readonly jobs?: JobEffect | undefined
+}
+
 interface ResetPreview {
-  readonly resets: readonly (OffsetReset & { readonly jobs?: JobEffect | undefined })[]
+  readonly resets: readonly PlannedReset[]
   /** Set if an offset lies beyond the end of its partition. */
   readonly warning: string | undefined
 }
@@ -241,7 +271,13 @@ export function previewReset(input: Input, { withClient }: CallContext): Promise
   return withClient(async (cluster) => {
     const { type, offsets } = await describeGroup(cluster, groupId)
     const topics = input.has('topic') ? [input.text('topic')] : offsets.map(({ topic }) => topic)
-    const resets = await planReset(cluster, groupId, topics, to)
+    const plan = await planReset(cluster, groupId, topics, to)
+    const deletedAfter = await deletedCounter(cluster, plan)
+    const resets = plan.map((each) => ({
+      ...each,
+      topicId: cluster.lastKnownTopic(each.topic)!.topicId,
+      deletedCount: deletedAfter(each, each.committedOffset),
+    }))
     const warning = beyondEndText(
       to,
       resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag })),
@@ -261,7 +297,11 @@ export async function resetOffsets(
     partition: each.number('partition'),
     newOffset: each.offset('newOffset'),
   }))
-  await withClient((cluster) => applyReset(cluster, groupId, resets))
+  await withClient(async (cluster) => {
+    const byTopic = new Map(input.list('offsets').map((each) => [each.text('topic'), each]))
+    for (const each of byTopic.values()) await requireSameTopic(cluster, each)
+    await applyReset(cluster, groupId, resets)
+  })
   history.forget(readKey(groupId)) // skipped messages were not read
   const value = Object.fromEntries(
     resets.map(({ topic, partition, newOffset }) => [`${topic}-${partition}`, newOffset]),

@@ -1,5 +1,5 @@
 import type { CallContext } from './call.ts'
-import { imageOf } from './image.ts'
+import { brokerAddressesOf, imageOf } from './image.ts'
 import type { Input } from './input.ts'
 import { topicRows } from './topics.ts'
 
@@ -10,6 +10,7 @@ interface Home {
   /** The findings of this node that leave it ready. */
   readonly warnings: readonly string[]
   readonly brokers: readonly { readonly id: number; readonly isUp: boolean }[]
+  readonly addresses: ReturnType<typeof brokerAddressesOf>
   /** These two leave out internal topics. */
   readonly topicCount: number
   readonly partitionCount: number
@@ -35,6 +36,7 @@ export async function home(_input: Input, { node }: CallContext): Promise<Home> 
     isReady,
     warnings,
     brokers: brokers.sort((left, right) => left.id - right.id),
+    addresses: brokerAddressesOf(node),
     topicCount: own.length,
     partitionCount: partitionsOf(own),
     internalTopicCount: internal.length,

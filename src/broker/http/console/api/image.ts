@@ -1,7 +1,7 @@
 import { type Cluster, ClusterUnreachableError, UnknownTopicError } from '../../../../client/engine/index.ts'
 import type { MetadataImage, TopicImage } from '../../../../control-plane/metadata/index.ts'
 import type { BrokerId } from '../../../../foundation/base/index.ts'
-import { nearestOf, UsageError } from '../../../../foundation/base/index.ts'
+import { addressText, nearestOf, UsageError } from '../../../../foundation/base/index.ts'
 import type { NodeView } from '../../../node/index.ts'
 import type { Input } from './input.ts'
 
@@ -24,12 +24,28 @@ export function topicNamed(node: NodeView, name: string): TopicImage {
   )
 }
 
-/** Throws if the topic has another id than the one that the page has shown. A call without `topicId` means any. */
-export async function requireSameTopic(cluster: Cluster, input: Input): Promise<void> {
+/**
+ * Throws if the topic has another id than the one that the page has shown. A call without `topicId` means any. A change calls
+ * this last before it acts, so the metadata is asked for anew. Returns the id.
+ */
+export async function requireSameTopic(cluster: Cluster, input: Input): Promise<string> {
+  cluster.expireTopic(input.text('topic'), -1)
   const { name, topicId } = await cluster.topic(input.text('topic'))
-  if (topicId !== input.text('topicId', topicId)) {
-    throw new UsageError(`The topic ${name} was deleted and created again meanwhile, so this is another topic`)
-  }
+  if (topicId === input.text('topicId', topicId)) return topicId
+  throw new UsageError(`The topic ${name} was deleted and created again meanwhile, so this is another topic`)
+}
+
+/** The registered brokers by id, also those that are down, each with its address in the listener that the console uses. */
+export function brokerAddressesOf(node: NodeView): Record<number, string> {
+  const brokers = [...imageOf(node).cluster.brokers()]
+  const ownAddress = node.brokerAccess && addressText(node.brokerAccess.address)
+  const listener = brokers.flatMap(({ endpoints }) => endpoints).find((each) => addressText(each) === ownAddress)?.name
+  return Object.fromEntries(
+    brokers.flatMap(({ brokerId, endpoints }) => {
+      const endpoint = endpoints.find(({ name }) => name === listener) ?? endpoints[0]
+      return endpoint ? [[brokerId, addressText(endpoint)]] : []
+    }),
+  )
 }
 
 /** False also for a broker that is not registered. */

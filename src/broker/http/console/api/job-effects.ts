@@ -16,12 +16,12 @@ export interface JobEffect {
   readonly isExact: boolean
 }
 
-export async function withJobEffects(
+export async function withJobEffects<Reset extends OffsetReset>(
   cluster: Cluster,
   groupId: string,
-  resets: readonly OffsetReset[],
+  resets: readonly Reset[],
   offsets: GroupDescription['offsets'],
-): Promise<(OffsetReset & { readonly jobs: JobEffect | undefined })[]> {
+): Promise<(Reset & { readonly jobs: JobEffect | undefined })[]> {
   const lags = new Map(offsets.map((each) => [partitionName(each), each.lag]))
   const effectOf = async (reset: OffsetReset): Promise<JobEffect | undefined> => {
     const { committedOffset: startOffset, newOffset, lag: countAfter } = reset

@@ -13,23 +13,27 @@ const wholeLimits = { valueBytes: maxWholeBytes, fieldBytes: maxWholeBytes, head
 const beginningLimits = { valueBytes: 16 * 1024, fieldBytes: 4096, headers: 200 }
 
 /** One record: whole, or the beginning of each of its parts if it is large. */
-export async function message(input: Input, context: CallContext): Promise<Message> {
-  const record = await readRecord(input, context, true)
-  return shortened(record, recordBytes(record) <= maxWholeBytes ? wholeLimits : beginningLimits)
+export async function message(input: Input, context: CallContext): Promise<Message & { readonly topicId: string }> {
+  const { record, topicId } = await readRecord(input, context, true)
+  return { ...shortened(record, recordBytes(record) <= maxWholeBytes ? wholeLimits : beginningLimits), topicId }
 }
 
 /** The exact bytes of a record's key or value. */
 export async function download(input: Input, context: CallContext): Promise<Buffer> {
   const part = input.oneOf('part', ['key', 'value'])
-  return (await readRecord(input, context, false))[part] ?? Buffer.alloc(0)
+  return (await readRecord(input, context, false)).record[part] ?? Buffer.alloc(0)
 }
 
-function readRecord(input: Input, context: CallContext, decodes: boolean): Promise<FetchedRecord> {
+function readRecord(
+  input: Input,
+  context: CallContext,
+  decodes: boolean,
+): Promise<{ record: FetchedRecord; topicId: string }> {
   const { withClient, platform } = context
   const partition = input.number('partition')
   const offset = input.offset('offset')
   return withClient(async (cluster) => {
-    await requireSameTopic(cluster, input)
+    const topicId = await requireSameTopic(cluster, input)
     const [range] = (await readableRanges(cluster, [input.text('topic')], partition)).ranges
     if (range === undefined)
       throw new ClusterUnreachableError(`Partition ${partition} cannot be read now`, { retriable: true })
@@ -50,7 +54,7 @@ function readRecord(input: Input, context: CallContext, decodes: boolean): Promi
         mayGoOn: () => true,
       },
     )
-    if (found !== undefined) return found
+    if (found !== undefined) return { record: found, topicId }
     throw missing(
       oversized === undefined
         ? 'it was compacted away, or it is a transaction marker'

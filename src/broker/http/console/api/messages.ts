@@ -14,19 +14,23 @@ import { firstHeader, hasHeaderValue, headerList } from '../../../../foundation/
 import type { CallContext } from './call.ts'
 import { type DecodedRecord, decodingFor } from './decoding.ts'
 import { encodedContent } from './encoding.ts'
+import { requireSameTopic } from './image.ts'
 import type { Input } from './input.ts'
-import { hasFields } from './json-fields.ts'
-import { isSearchedAsBytes } from './preview.ts'
-import { endsOf, readableRanges, sizeOf } from './ranges.ts'
+import { stringOf } from './json-fields.ts'
+import { checksumOf, isSearchedAsBytes } from './preview.ts'
+import { sizeOf } from './range-size.ts'
+import { endsOf, readableRanges } from './ranges.ts'
 import { RecordFields } from './record-fields.ts'
 import { type SearchResult, search } from './search.ts'
-import { textPatterns } from './text-pattern.ts'
+import { keyFormOf, searchedForms, textPatterns } from './text-pattern.ts'
 import { changeableTopic } from './topic-changes.ts'
 import { withUncommittedMarks } from './uncommitted.ts'
 
 const searchLimits = { limit: 50, budgetMs: 1500 }
 /** A tail skips what exceeds these, so a busy topic costs little more than a quiet one. */
 const tailLimits = { limit: 200, budgetMs: 200 }
+/** No longer key can be typed. */
+const maxKeyLength = 32_767
 
 interface Messages extends SearchResult {
   /** If the call has named another id, the topic was created again, and the search has begun anew. */
@@ -70,6 +74,7 @@ export async function messages(input: Input, context: CallContext): Promise<Mess
     const left = sizeOf(found.rest)
     return {
       ...found,
+      reachedTimestamp: unreadable.length === 0 ? found.reachedTimestamp : null,
       topicId,
       warning,
       searched: sizeOf(ranges) - left,
@@ -93,8 +98,10 @@ interface Selection extends Partial<Pick<Messages, 'warning'>> {
 function continued(whole: readonly Range[], input: Input): Selection | undefined {
   if (input.has('after')) {
     const ends = endsOf(input.list('after'))
+    // A partition without an end was added since, so all of it is new. That is not so if the search had to leave it out.
+    const leftOut = new Set(input.has('leftOut') ? input.list('leftOut').map((each) => each.number('partition')) : [])
     const ranges = whole.map((range) => {
-      const seen = ends.get(range.partition) ?? 0
+      const seen = ends.get(range.partition) ?? (leftOut.has(range.partition) ? range.endOffset : 0)
       // An end that has moved back means that the log was truncated, or emptied by a test.
       return seen > range.endOffset ? range : { ...range, nextOffset: Math.max(range.nextOffset, seen) }
     })
@@ -138,21 +145,12 @@ function overlap(whole: readonly Range[], parts: readonly Omit<Range, 'topic'>[]
 }
 
 /**
- * `text` is a part of any field, in any letter case. `key` and `header` (`name` or `name=value`) are exact, with or without
- * the blanks around them. A key such as `0x00ff` also matches the bytes that it spells. A decoded key or value is searched as its JSON text.
+ * `text` is a part of any field, in any letter case. `key` and `header` (`name` or `name=value`) are whole, with or without
+ * the blanks around them. Hex also matches the bytes that it spells. A decoded key or value is searched as its JSON text.
  */
 function matcherOf(input: Input, patterns: readonly RegExp[]): (record: DecodedRecord) => boolean {
   const tests: ((record: DecodedRecord) => boolean)[] = []
-  if (input.has('key')) {
-    const typed = input.text('key')
-    // The list shows JSON with blanks between its tokens.
-    const compact = hasFields(typed) ? typed.replace(/("(?:[^"\\]|\\.)*"?)|\s+/g, '$1') : typed.trim()
-    const wanted = [typed, compact].map((each) => Buffer.from(each))
-    const hex = /^0x((?:[\da-f]{2})+)$/i.exec(typed.replaceAll(' ', ''))?.[1]
-    if (hex !== undefined) wanted.push(Buffer.from(hex, 'hex'))
-    const texts: unknown[] = [typed, compact, JSON.stringify(typed), JSON.stringify(compact)]
-    tests.push(({ key, decoded }) => wanted.some((each) => key?.equals(each)) || texts.includes(decoded?.key?.json))
-  }
+  if (input.has('key')) tests.push(keyTestOf(input.text('key')))
   if (input.has('header')) {
     const [name = '', ...parts] = input.text('header').split('=')
     const value = parts.length === 0 ? undefined : parts.join('=')
@@ -166,9 +164,10 @@ function matcherOf(input: Input, patterns: readonly RegExp[]): (record: DecodedR
     tests.push((record) => exact(record) || (hasBlanks && trimmed(record)))
   }
   if (patterns.length > 0) {
+    const bytes = bytesIn(input.text('text'))
     const has = (field: Buffer | string | null) => {
-      const text = field?.toString() ?? ''
-      return patterns.every((pattern) => pattern.test(text))
+      if (bytes !== undefined && Buffer.isBuffer(field) && field.includes(bytes)) return true
+      return searchedForms(field?.toString() ?? '').some((text) => patterns.every((pattern) => pattern.test(text)))
     }
     tests.push(
       ({ key, value, headers, decoded }) =>
@@ -180,6 +179,25 @@ function matcherOf(input: Input, patterns: readonly RegExp[]): (record: DecodedR
     )
   }
   return (record) => tests.every((test) => test(record))
+}
+
+/** Takes a key as the list shows it. The list cuts a long key, and ends it with its checksum. */
+function keyTestOf(typed: string): (record: DecodedRecord) => boolean {
+  const [bytes, form] = [bytesIn(typed), keyFormOf(typed)]
+  const checksum = /#([\da-f]{8})$/.exec(form)?.[1]
+  const hasForm = (text: string) => text.length <= maxKeyLength && keyFormOf(text) === form
+  return ({ key, decoded }) => {
+    if (key === null) return false
+    if (bytes?.equals(key) || (checksum !== undefined && checksumOf(key) === checksum)) return true
+    const json = decoded?.key?.json
+    return json === undefined ? hasForm(key.toString()) : hasForm(json) || hasForm(stringOf(json) ?? json)
+  }
+}
+
+/** The bytes of `0x00ff`, or of `hex 00 ff` as the list shows a value. */
+function bytesIn(typed: string): Buffer | undefined {
+  const hex = /^(?:0x|hex)((?:[\da-f]{2})+)$/i.exec(typed.replace(/\s/g, ''))?.[1]
+  return hex === undefined ? undefined : Buffer.from(hex, 'hex')
 }
 
 export async function produce(input: Input, context: CallContext): Promise<Pick<RecordJson, 'partition' | 'offset'>> {
@@ -195,6 +213,7 @@ export async function produce(input: Input, context: CallContext): Promise<Pick<
     if (wanted !== undefined && wanted >= length) throw new UsageError(missingText(topic, wanted, length))
     const producer = await TopicWriter.open(cluster, { topic })
     await producer.checkSize(record, 'The message')
+    await requireSameTopic(cluster, input)
     producer.add(record, wanted)
     await producer.flush()
     const { partition, firstOffset: offset } = producer.produced[0]!

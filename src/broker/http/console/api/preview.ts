@@ -5,6 +5,7 @@ import { EncodedHeaders, leadingHeaders, type RecordHeaders } from '../../../../
 import type { Decoded, DecodedParts } from '../../../../foundation/schemas/index.ts'
 import type { DecodedRecord } from './decoding.ts'
 import { recordBytes } from './gentle-reader.ts'
+import { searchedForms } from './text-pattern.ts'
 
 interface Limits {
   readonly valueBytes: number
@@ -54,12 +55,16 @@ export interface Match {
 export function previewOf(record: DecodedRecord, searched?: RegExp, cells?: Preview['cells']): Preview {
   // Spreading, and then adding fields, takes several times as long.
   return Object.assign(shortened(record, listLimits), {
-    keyChecksum: crc32(record.key ?? '')
-      .toString(16)
-      .padStart(8, '0'),
+    keyChecksum: checksumOf(record.key),
     match: searched && matchIn(record, searched),
     cells,
   })
+}
+
+export function checksumOf(key: Buffer | null): string {
+  return crc32(key ?? '')
+    .toString(16)
+    .padStart(8, '0')
 }
 
 export function shortened(record: DecodedRecord, limits: Limits): Message {
@@ -100,7 +105,8 @@ function cutDecoded(decoded: Decoded | undefined, maxLength: number): Decoded | 
 }
 
 function matchIn({ key, value, headers, decoded }: DecodedRecord, pattern: RegExp): Match | undefined {
-  const find = (field: Match['field'], whole = ''): Match | undefined => {
+  const find = (field: Match['field'], stored = ''): Match | undefined => {
+    const whole = searchedForms(stored).find((form) => pattern.test(form)) ?? ''
     const found = pattern.exec(whole)
     if (found === null) return undefined
     const start = Math.max(0, found.index - excerpt.before)

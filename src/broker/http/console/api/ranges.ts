@@ -61,8 +61,3 @@ export async function readableRanges(
 export function endsOf(list: readonly Input[]): Map<number, number> {
   return new Map(list.map((each) => [each.number('partition'), each.offset('endOffset')]))
 }
-
-/** Counts offsets. Compaction and transaction markers make the number of records smaller. */
-export function sizeOf(ranges: readonly Range[]): number {
-  return ranges.reduce((sum, { nextOffset, endOffset }) => sum + Math.max(0, endOffset - nextOffset), 0)
-}

@@ -5,6 +5,8 @@ import type { Input } from './input.ts'
 import { TopicSizes } from './usage.ts'
 
 interface Move extends OngoingReassignment {
+  /** The size of one replica. */
+  readonly bytes: number | null
   /** Bytes that the new replicas have, and bytes that they need. */
   readonly copiedBytes: number
   readonly totalBytes: number
@@ -41,6 +43,7 @@ async function survey(context: CallContext): Promise<Reassignments> {
       replicas,
       adding,
       removing,
+      bytes: sizes.ofPartition(topic, partition),
       copiedBytes: adding.reduce<number>((sum, id) => sum + (sizes.on(topic, partition, id) ?? 0), 0),
       totalBytes: adding.length * (sizes.ofPartition(topic, partition) ?? 0),
       blockedBy: adding.filter((id) => !isUp(image, id)),

@@ -2,7 +2,8 @@
 
 import { anonymous } from '../../../../control-plane/security/index.ts'
 import { UsageError } from '../../../../foundation/base/index.ts'
-import { levels } from '../../../../foundation/schemas/topic/index.ts'
+import type { SchemaType } from '../../../../foundation/schemas/index.ts'
+import { configOf, levels } from '../../../../foundation/schemas/topic/index.ts'
 import { consoleClientId } from '../../../../foundation/telemetry/index.ts'
 import type { CallContext } from './call.ts'
 import { currentSchemas } from './decoding.ts'
@@ -15,6 +16,8 @@ interface SchemaPreview {
   readonly sameVersion: number | null
   /** Violations of the subject's compatibility level. */
   readonly problems: readonly string[]
+  /** The schema as the registry would store it, so that it can be compared with `latest`. */
+  readonly text: string
   /** Null for a new subject. */
   readonly latest: VersionDetails | null
   /** Always false, since a new version inherits metadata and rules. Scripts may still read it. */
@@ -33,7 +36,16 @@ export async function previewSchema(input: Input, context: CallContext): Promise
   })
   const { state } = await currentSchemas(context)
   const latest = state.versions(input.text('subject')).findLast(({ isDeleted }) => !isDeleted)
+  const { createSchemaEngine } = await import('../../../../foundation/schemas/index.ts')
+  const source = state.sourceOf({
+    type: body.schemaType as SchemaType,
+    text: String(body.schema),
+    references: body.references,
+  })
+  const { normalize } = configOf(state, input.text('subject'))
+  const parsed = await createSchemaEngine(context.platform.offload).parse({ source, normalize })
   return {
+    text: parsed.ok ? parsed.value.storedText : source.text,
     sameVersion: same?.version ?? null,
     problems: same === undefined ? messages : [],
     latest: latest === undefined ? null : detailsOf(latest),
@@ -109,7 +121,7 @@ function subjectPath(input: Input, root = 'subjects'): string {
 }
 
 /** The registry checks these fields. */
-function schemaBody(input: Input): Record<string, unknown> {
+function schemaBody(input: Input) {
   const references = (input.has('references') ? input.list('references') : []).map((each) => ({
     name: each.text('name'),
     subject: each.text('subject'),

@@ -13,7 +13,7 @@ const maxReferrers = 100
 /** The registry's own limit. Another registry may have stored more. */
 const maxTextLength = 1024 * 1024
 
-type Progress = Pick<SchemasCopy, 'isLoading' | 'problem'>
+type Progress = Pick<SchemasCopy, 'isLoading' | 'problems'>
 type VersionRow = Pick<SchemaVersion, 'subject' | 'version' | 'id' | 'type' | 'isDeleted'>
 
 /** The latest version, or the last one if all are deleted. */
@@ -86,9 +86,9 @@ export async function subject(
   context: CallContext,
 ): Promise<Progress & { readonly found: Subject | null }> {
   const sort = input.oneOf('sort', versionOrders, 'version')
-  const { state, isLoading, problem } = await currentSchemas(context)
+  const { state, isLoading, problems } = await currentSchemas(context)
   const shown = isLoading ? undefined : requestedVersion(state, input)
-  if (shown === undefined) return { isLoading, problem, found: null }
+  if (shown === undefined) return { isLoading, problems, found: null }
   const name = shown.subject
   const all = state.versions(name)
   const base = input.has('base')
@@ -114,7 +114,7 @@ export async function subject(
     referrers: referrers.slice(0, maxReferrers).map(versionRow),
     referrerCount: referrers.length,
   }
-  return { isLoading, problem, found }
+  return { isLoading, problems, found }
 }
 
 function requestedVersion(state: SchemaState, input: Input): SchemaVersion | undefined {

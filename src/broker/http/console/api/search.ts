@@ -1,4 +1,5 @@
-import type { Cluster, FetchedRecord, Range } from '../../../../client/engine/index.ts'
+import { type Cluster, type FetchedRecord, probeOffsets, type Range } from '../../../../client/engine/index.ts'
+import { partitionName } from '../../../../foundation/base/index.ts'
 import type { Platform } from '../../../../foundation/platform/index.ts'
 import type { Decode } from './decoding.ts'
 import { type ReadResult, readGently, recordBytes } from './gentle-reader.ts'
@@ -31,13 +32,21 @@ export interface SearchResult extends Pick<ReadResult, 'oversized'> {
   readonly records: readonly Preview[]
   /** A search of these ranges continues this one, without gaps or repeats. */
   readonly rest: readonly Range[]
-  /** The timestamp up to which every partition has been searched. Null if the search is complete, or has not got to all. */
+  /**
+   * The timestamp up to which every partition has been searched. Null if the search is complete, or has not got to all. Going
+   * backwards, no newer record is left. Going forwards it is an estimate, because no request finds a later, older record.
+   */
   readonly reachedTimestamp: number | null
 }
 
 /**
  * Merges the matches of partitions by timestamp. A log can only be read forwards, so each partition is read in growing
  * windows. When the budget is used up, the matches so far are returned, though an unread one may rank before them.
+ *
+ * A partition's matches keep the order of their offsets, so that one range tells what is left. But producers choose the
+ * timestamps, and a replayed record keeps its old one. It must not hide the newer records behind it. `Scan.rank` looks past a
+ * few such records. For more, the leaders are asked which partitions still have newer records than the last match. Those that
+ * have no match in this step add theirs, up to `limit` more.
  */
 export async function search(cluster: Cluster, platform: Platform, options: SearchOptions): Promise<SearchResult> {
   const { limit, budgetMs } = options
@@ -76,16 +85,40 @@ export async function search(cluster: Cluster, platform: Platform, options: Sear
     mayRead = (await read(interrupted, () => true)).length === 0 && hasTime() && hasRoom()
   }
   const records: Preview[] = []
-  while (records.length < limit) {
-    const open = scans.filter((scan) => scan.waiting.length > 0 || (mayRead && hasOffsets(scan.rest)))
-    if (open.length === 0) break
-    const next = open.reduce((best, scan) => (scan.rank < best.rank ? scan : best))
-    if (next.waiting.length > 0) records.push(next.waiting.shift()!)
-    else mayRead = (await read([next], hasTime)).length === 0 && hasTime() && hasRoom()
+  const merge = async (among: readonly Scan[], endCount: number): Promise<void> => {
+    while (records.length < endCount) {
+      const open = among.filter((scan) => scan.waiting.length > 0 || (mayRead && hasOffsets(scan.rest)))
+      if (open.length === 0) break
+      const next = open.reduce((best, scan) => (scan.rank < best.rank ? scan : best))
+      if (next.waiting.length > 0) records.push(next.shift())
+      else mayRead = (await read([next], hasTime)).length === 0 && hasTime() && hasRoom()
+    }
   }
-  const unfinished = scans.filter((scan) => hasOffsets(scan.rest))
-  const reachedTimestamp = leastAdvanced(unfinished, options.isNewestFirst)
-  return { records, rest: unfinished.map((scan) => scan.rest), reachedTimestamp, oversized }
+  await merge(scans, limit)
+  const unfinished = () => scans.filter((scan) => hasOffsets(scan.rest))
+  const isFull = records.length === limit && scans.every((scan) => scan.hasBegun)
+  const reached = isFull ? records.at(-1)!.timestamp : leastAdvanced(unfinished(), options.isNewestFirst)
+  const behind = options.isNewestFirst && reached !== null ? await scansWithNewer(cluster, unfinished(), reached) : []
+  const shown = new Set(records.map(({ partition }) => partition))
+  const hidden = behind.filter((scan) => !shown.has(scan.rest.partition)).slice(0, limit)
+  for (const scan of hidden) await merge([scan], records.length + Math.floor(limit / hidden.length))
+  const rest = unfinished().map((scan) => scan.rest)
+  return { records, rest, reachedTimestamp: rest.length > 0 && behind.length === 0 ? reached : null, oversized }
+}
+
+/** The scans that may have a record left that is newer than `timestamp`. */
+async function scansWithNewer(cluster: Cluster, scans: readonly Scan[], timestamp: number): Promise<Scan[]> {
+  const ranges = scans.map((scan) => scan.rest)
+  // A negative number would ask for an end of the log.
+  const firsts = await probeOffsets(
+    cluster,
+    ranges,
+    BigInt(Math.max(0, Math.min(timestamp + 1, Number.MAX_SAFE_INTEGER))),
+  )
+  return scans.filter(({ rest }) => {
+    const first = firsts.get(partitionName(rest))
+    return typeof first !== 'number' || (first >= 0 && first < rest.endOffset)
+  })
 }
 
 function leastAdvanced(scans: readonly Scan[], isNewestFirst: boolean): number | null {
@@ -112,6 +145,7 @@ class Scan {
   #edge: { readonly offset: number; readonly timestamp: number } | undefined
   /** Of the last record that a finished window has covered. */
   #finishedTimestamp: number | undefined
+  #rank: number | undefined
 
   constructor(range: Range, windowOffsets: number, options: SearchOptions) {
     this.#unread = range
@@ -119,11 +153,23 @@ class Scan {
     this.#options = options
   }
 
-  /** The scan with the lowest rank goes next. */
+  /**
+   * The scan with the lowest rank goes next. The rank is that of its next match, or that of a later one, which then takes the
+   * N matches before it along. That needs N matches of such a rank, so that one timestamp from the future moves no others.
+   */
   get rank(): number {
-    const next = this.waiting[0] ?? this.#edge
-    if (next === undefined) return Number.NEGATIVE_INFINITY
-    return this.#options.isNewestFirst ? -next.timestamp : next.timestamp
+    if (this.#edge === undefined) return Number.NEGATIVE_INFINITY
+    if (this.#rank !== undefined) return this.#rank
+    const ranks = [...this.waiting, this.#edge].map(({ timestamp }) =>
+      this.#options.isNewestFirst ? -timestamp : timestamp,
+    )
+    const sorted = ranks.toSorted((left, right) => left - right)
+    this.#rank = Math.min(...ranks.map((rank, index) => Math.max(rank, sorted[index - 1] ?? rank)))
+    return this.#rank
+  }
+
+  get hasBegun(): boolean {
+    return this.#finishedTimestamp !== undefined || !hasOffsets(this.rest)
   }
 
   get reachedTimestamp(): number | undefined {
@@ -141,6 +187,12 @@ class Scan {
   get rest(): Range {
     const [next] = this.waiting
     return next === undefined ? this.#unread : this.#from(next.offset)
+  }
+
+  /** Removes the next of the waiting matches. */
+  shift(): Preview {
+    this.#rank = undefined
+    return this.waiting.shift()!
   }
 
   /** Returns the size of the slice. */
@@ -169,6 +221,7 @@ class Scan {
     const { isNewestFirst, limit } = this.#options
     this.waiting = isNewestFirst ? this.#found.reverse() : this.#found
     this.#found = []
+    this.#rank = undefined
     const windowEnd = isNewestFirst ? this.window.nextOffset : this.window.endOffset - 1
     // Matches beyond the limit were dropped, so their offsets count as unread.
     const lastOffset = this.waiting[limit - 1]?.offset ?? windowEnd

@@ -2,14 +2,16 @@
 //
 // People search for what the screen shows, and that is not what is stored: JSON is shown with blanks around its punctuation,
 // and a column shows `ü` for `\u00fc`. So a pattern leaves room for blanks there, and takes a character or its escape.
+import { hasFields } from './json-fields.ts'
 
 /** A regular expression has a maximum size. */
 const maxCharacters = 200
+const escaped: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }
 const punctuation = /[{}[\],:]/
 
-/** Patterns that all match a text that contains `text`, in any letter case. Each match is its pattern's only group. */
+/** Patterns that all match a text that contains `text`, in any letter case, less the `…` of a text that is shown cut. Each match is its pattern's only group. */
 export function textPatterns(text: string): RegExp[] {
-  const units = (text.trim() || text).match(/(?:\\u[\da-f]{4})|\s+|./gisu) ?? []
+  const units = (text.replace(/^\s*…|…\s*$/g, '').trim() || text).match(/(?:\\u[\da-f]{4})|\s+|./gisu) ?? []
   const characters = Array.from(
     units.map((unit) => (/^\\u./i.test(unit) ? unescaped(unit) : /^\s/.test(unit) ? ' ' : unit)).join(''),
   )
@@ -25,6 +27,26 @@ export function textPatterns(text: string): RegExp[] {
 /** Finds the start of `text`, to mark it. */
 export function textPattern(text: string): RegExp {
   return textPatterns(text.slice(0, 6 * maxCharacters))[0]!
+}
+
+/**
+ * The forms of a stored text to search. Apart from itself, they are the text as the list shows it, and the content of its JSON
+ * strings as a column shows that. Both lose their `\u` codes, as a searched text does.
+ */
+export function searchedForms(stored: string): string[] {
+  if (!stored.includes('\\')) return [stored]
+  const content = stored.replace(/\\(["\\/bfnrt])/g, (_all, letter: string) => escaped[letter] ?? letter)
+  return [...new Set([stored, withoutCodes(stored), withoutCodes(content)])]
+}
+
+/** Keys that look the same in the list have the same form. It loses blanks around a text and between the tokens of JSON. */
+export function keyFormOf(key: string): string {
+  const compact = hasFields(key) ? key.replace(/("(?:[^"\\]|\\.)*"?)|\s+/g, '$1') : key
+  return withoutCodes(compact).replace(/\s+/g, ' ').trim()
+}
+
+function withoutCodes(text: string): string {
+  return text.replace(/\\u[\da-f]{4}/gi, unescaped)
 }
 
 function unescaped(unit: string): string {
@@ -53,5 +75,5 @@ function formsOf(character: string): string {
   const escapes = [...new Set([character.toLowerCase(), character.toUpperCase()])].map((each) =>
     each.replace(/./gs, (unit) => `\\\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`),
   )
-  return `(?:${[plain, ...escapes, ...('"/'.includes(character) ? [`\\\\${plain}`] : [])].join('|')})`
+  return `(?:${[plain, ...escapes, ...('"/\\'.includes(character) ? [`\\\\${plain}`] : [])].join('|')})`
 }

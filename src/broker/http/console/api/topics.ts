@@ -135,6 +135,15 @@ function rateOf(topic: TopicImage, reading: Reading, isRepeat: boolean): number 
   return lastReadings.get(topic)!.rate
 }
 
+/** What a dialog must know before it changes a topic. It needs no other node, so an outage does not leave the id unknown. */
+export async function topicIdentity(
+  input: Input,
+  { node }: CallContext,
+): Promise<{ readonly topicId: string; readonly isOnlyCompacted: boolean }> {
+  const { name, topicId } = topicNamed(node, input.text('topic'))
+  return { topicId, isOnlyCompacted: node.topicConfig(name)?.cleanupPolicy.delete === false }
+}
+
 interface TopicDetails {
   readonly topicId: string
   readonly partitions: readonly (TopicDescription['partitions'][number] & {

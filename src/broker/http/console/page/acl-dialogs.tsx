@@ -10,7 +10,7 @@ import { type Answers, usePolled } from './calls.ts'
 import { type Change, Confirm } from './dialogs.tsx'
 import { counted, visible } from './format.ts'
 import { useLogin } from './login.tsx'
-import { Check, Choice, Field } from './parts.tsx'
+import { Check, Choice, Field, Problem } from './parts.tsx'
 
 interface Props {
   readonly acls: Answers['acls']
@@ -119,6 +119,8 @@ export function AclDialog({ acls, edited }: Props & { edited?: Acl }) {
   const existing = new Set(acls.rows?.map(aclKey))
   const add = wanted.filter((acl) => !existing.has(aclKey(acl)))
   const remove = edited && wanted.length > 0 && !wanted.map(aclKey).includes(aclKey(edited)) ? [edited] : []
+  const preview = usePolled('previewAcls', { add }, { isOnce: true })
+  const refusal = preview.isCurrent ? preview.data?.refusal : undefined
   const apply = async (change: Change) => {
     await change('changeAcls', { add, remove, ...login })
     return edited ? 'Changed the ACL' : `Added ${counted(add.length, 'ACL')}`
@@ -127,7 +129,7 @@ export function AclDialog({ acls, edited }: Props & { edited?: Acl }) {
     <Confirm
       title={edited ? 'Edit the ACL' : 'New ACL'}
       verb={edited ? 'Change the ACL' : `Add ${add.length > 1 ? counted(add.length, 'ACL') : 'the ACL'}`}
-      isDisabled={add.length + remove.length === 0}
+      isDisabled={add.length + remove.length === 0 || Boolean(refusal)}
       onConfirm={apply}
       changed={useAclChange(acls, edited)}
     >
@@ -163,7 +165,9 @@ export function AclDialog({ acls, edited }: Props & { edited?: Acl }) {
           <small>A consumer also needs read on its group.</small>
         </div>
       )}
-      {add.length + remove.length > 0 ? (
+      {refusal ? (
+        <Problem text={visible(refusal)} />
+      ) : add.length + remove.length > 0 ? (
         <Effects acls={acls} add={add} remove={remove} />
       ) : (
         <p class="muted">
@@ -208,7 +212,11 @@ function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 're
   const isOnCluster = (permission: Acl['permission']) => (acl: Acl) =>
     acl.resourceType === 'cluster' && acl.permission === permission
   const remaining = after.find((other) => !add.includes(other) && remove.some((acl) => implies(other, acl)))
+  const denial = after.find((other) =>
+    add.some((acl) => acl.permission === 'allow' && implies(other, { ...acl, permission: 'deny' })),
+  )
   const warnings = [
+    denial && `A Deny overrides an Allow, so this one still blocks it: ${aclText(denial)}.`,
     remaining && `Another ACL still has the same effect: ${aclText(remaining)}.`,
     closed &&
       `Without an ACL, everyone may use ${resourceText(closed)}. After this change, only super users and those whom an ACL allows may.`,
@@ -236,7 +244,7 @@ function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 're
             </p>
           ),
       )}
-      <p class="muted">It applies at once, also to clients that are connected.</p>
+      {!denial && <p class="muted">It applies at once, also to clients that are connected.</p>}
     </section>
   )
 }

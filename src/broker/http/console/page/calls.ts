@@ -10,10 +10,13 @@ const minPauseMs = 3000
 const maxPauseMs = 30_000
 /** Half a percent of the node's time. Cold caches and garbage collection about double that. */
 const pausePerBusyMs = 200
+/** A screen is out of date once its next answer has taken this long. */
+const patienceMs = 10_000
 
 type Question = Exclude<keyof Answers, ChangeName>
 
 export const noResponse = 'This node does not respond'
+const slowResponse = 'The answer is overdue'
 
 /** Its message can be shown. */
 export class CallError extends Error {
@@ -31,6 +34,9 @@ export class CallError extends Error {
 
 /** Rises with each change that this page has made, or may have made. Every screen then asks again. */
 export const changeCount = new Signal(0)
+
+/** The node has not answered the last question about its status. No other answer is then current, or asked for. */
+const isNodeSilent = new Signal(false)
 
 /** Asks a question. Throws `CallError`. */
 export async function call<Name extends Question>(
@@ -87,7 +93,10 @@ async function post(
     method: 'POST',
     headers: { 'content-type': 'application/json', ...(token && { 'x-rookery-session': token }), ...headers },
     body: JSON.stringify(input),
-    signal: AbortSignal.any([AbortSignal.timeout(name === 'status' ? 10_000 : 40_000), ...(signal ? [signal] : [])]),
+    signal: AbortSignal.any([
+      AbortSignal.timeout(name === 'status' ? patienceMs : 40_000),
+      ...(signal ? [signal] : []),
+    ]),
   }).catch(() => undefined)
   if (response === undefined) throw new CallError(noResponse)
   if (response.ok) return response
@@ -112,6 +121,10 @@ export interface Polled<T> {
   /** The last answer. It stays when a later call fails. */
   readonly data?: T | undefined
   readonly error?: string
+  /** The error says that the topic or the group does not exist. */
+  readonly isMissing?: boolean
+  /** `data` is from before a time in which the page did not ask. */
+  readonly isOld?: boolean
   /** False while `data` and `error` are still those of an earlier input. */
   readonly isCurrent: boolean
   refresh(): void
@@ -140,18 +153,24 @@ export function usePolled<Name extends Question>(
   input: object = {},
   { isDue = true, isOnce = false, takesTurns = false }: PollOptions = {},
 ): Polled<Answers[Name]> {
-  const [state, setState] = useState<Pick<Polled<Answers[Name]>, 'data' | 'error'> & { inputText?: string }>({})
+  const [state, setState] = useState<Omit<Polled<Answers[Name]>, 'isCurrent' | 'refresh'> & { inputText?: string }>({})
   const [round, setRound] = useState(0)
   const inputText = JSON.stringify(input)
   const changes = useSignal(changeCount)
-  const isOn = useSignal(access) === 'open' && isDue
+  const isStatus = name === 'status'
+  const isCutOff = useSignal(isNodeSilent) && !isStatus
+  const isOn = useSignal(access) === 'open' && isDue && !isCutOff
   useEffect(() => {
     const left = new AbortController()
+    const update = (next: (last: typeof state) => typeof state) => left.signal.aborted || setState(next)
+    const markOld = () => update((last) => ({ ...last, isOld: true }))
+    const markLate = () => update((last) => (last.data ? { ...last, error: last.error ?? slowResponse } : last))
     const poll = async () => {
       // The cheapest answer shows what the call costs. The others include the node's other work.
       let pauseMs = maxPauseMs
       let isRepeat = false
       for (let answers = 0; !left.signal.aborted;) {
+        const overdue = isStatus ? undefined : setTimeout(markLate, patienceMs)
         try {
           const ask = () => post(name, { ...JSON.parse(inputText), isRepeat }, left.signal)
           const response = await (takesTurns ? inTurn(ask) : ask())
@@ -160,25 +179,40 @@ export function usePolled<Name extends Question>(
           answers++
           isRepeat = true
           const data = await bodyOf(response.json())
-          if (!left.signal.aborted) setState({ data, inputText })
+          update(() => ({ data, inputText }))
+          if (isStatus) isNodeSilent.value = false
           if (isOnce) return
-        } catch (error) {
+        } catch (failure) {
           isRepeat = false
           // The sign-in page is shown instead, and the error would outlast it.
-          if (access.value !== 'open') return
-          if (!left.signal.aborted) setState(({ data }) => ({ data, error: (error as Error).message, inputText }))
+          if (access.value !== 'open' || left.signal.aborted) return
+          const { message: error, status } = failure as CallError
+          update(({ data }) => ({ data, error, isMissing: status === 404, inputText }))
+          if (isStatus) isNodeSilent.value = error === noResponse
+        } finally {
+          clearTimeout(overdue)
         }
         const waitMs = answers < 2 ? minPauseMs : pauseMs // the first answer includes warming up
         const dueMs = Date.now() + waitMs
         await pause(waitMs)
         // The tab was hidden, or the computer slept. The node must not take that time for one in which the page watched.
-        if (Date.now() > dueMs + minPauseMs) isRepeat = false
+        if (Date.now() > dueMs + minPauseMs) {
+          isRepeat = false
+          markOld()
+        }
       }
     }
     if (isOn) void poll()
+    // An error from the outage must not outlast it either.
+    else if (isCutOff) update(({ error: _error, ...last }) => ({ ...last, isOld: true }))
     return () => left.abort()
   }, [name, inputText, round, isOnce || changes, isOn, takesTurns])
-  return { ...state, isCurrent: state.inputText === inputText, refresh: () => setRound((last) => last + 1) }
+  return {
+    ...state,
+    ...(isCutOff && { error: noResponse }),
+    isCurrent: state.inputText === inputText,
+    refresh: () => setRound((last) => last + 1),
+  }
 }
 
 /** Runs one action at a time, and keeps the message of its failure. */

@@ -1,6 +1,7 @@
 import { Fragment } from 'preact'
 import type { Sample } from '../api/history.ts'
 import { usePolled } from './calls.ts'
+import { currentOf } from './certainty.ts'
 import { numberText, rateText, sizeText, timeText } from './format.ts'
 import { Problem } from './parts.tsx'
 
@@ -155,8 +156,9 @@ export function Chart({
 
 /** The rates of a topic, or of the cluster. */
 export function TrafficCharts({ topic }: { topic?: string }) {
-  const { data, error } = usePolled('traffic', { topic })
-  const nowMs = error === undefined && data ? data.nowMs : Number.POSITIVE_INFINITY
+  const polled = usePolled('traffic', { topic })
+  const { data, error } = polled
+  const nowMs = currentOf(polled)?.nowMs ?? Number.POSITIVE_INFINITY
   // A rate needs two readings.
   if (error === undefined && !data?.bytesIn.length) {
     return <p class="muted">Measuring the rates. This takes a few seconds.</p>

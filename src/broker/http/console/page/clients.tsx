@@ -2,8 +2,8 @@ import { useState } from 'preact/hooks'
 import type { Answers } from '../api/calls.ts'
 import { usePolled } from './calls.ts'
 import { clusterTabs } from './cluster.tsx'
-import { briefList, counted, rateText, sentences, sizeText, visible } from './format.ts'
-import { Badge, Check, Heading, Loaded, Meter, Problem, Prose, Tabs } from './parts.tsx'
+import { briefList, counted, rateText, sizeText, visible } from './format.ts'
+import { Badge, Check, Heading, Loaded, Meter, Prose, Tabs } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
 type Load = Answers['clients']
@@ -16,23 +16,15 @@ export function ClientsScreen() {
       <Heading title="Cluster" />
       <Tabs label="Cluster" tabs={clusterTabs} current="clients" />
       <Loaded from={polled}>
-        {({ loops, clients, omittedClientCount, problems }) => (
+        {({ loops, clients, omittedClientCount }) => (
           <>
-            <Problem text={sentences(...problems)} />
             <h2>Event loops</h2>
             <Table label="Event loops" rows={loops} columns={loopColumns} />
             <div class="heading">
               <h2>Clients</h2>
               <Check label="A row for each node" value={byNode} onChange={setByNode} />
             </div>
-            <Table
-              label="Clients"
-              rows={clients}
-              columns={clientColumns}
-              pageSize={25}
-              empty="No client is active."
-              isPartial={problems.length > 0}
-            />
+            <Table label="Clients" rows={clients} columns={clientColumns} pageSize={25} empty="No client is active." />
             <p class="muted">
               {omittedClientCount > 0 && `Not shown: ${counted(omittedClientCount, 'row')} with less load. `}
               <Prose text="The figures cover the last few seconds. `rookery quotas set --user NAME --request-percentage 10` limits a user to a tenth of a loop." />

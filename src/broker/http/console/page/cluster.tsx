@@ -1,10 +1,13 @@
+import { useContext } from 'preact/hooks'
 import type { QuorumDescription, QuorumMember } from '../../../../client/engine/index.ts'
 import type { Params } from './address.ts'
 import { usePolled } from './calls.ts'
+import { currentOf } from './certainty.ts'
 import { TrafficCharts } from './chart.tsx'
 import { numberText, sentences, sizeText } from './format.ts'
+import { Abilities } from './login.tsx'
 import { bytesOf, diskCell, Nodes, nodeStatesOf, usedShare } from './nodes.tsx'
-import { Badge, currentOf, Facts, Heading, Loaded, Problem, Tabs } from './parts.tsx'
+import { Badge, Facts, Heading, Loaded, Problem, Tabs } from './parts.tsx'
 import { Settings } from './settings.tsx'
 import { Table } from './table.tsx'
 import { Trouble } from './trouble.tsx'
@@ -28,7 +31,9 @@ export function ClusterScreen() {
       </Heading>
       <Tabs label="Cluster" tabs={clusterTabs} current="cluster" />
       <Trouble
-        causes={[currentOf(trouble), present?.causes, currentOf(disks)?.causes].flatMap((each) => each ?? [])}
+        causes={[currentOf(trouble), present?.causes, currentOf(disks)?.causes, present?.remarks].flatMap(
+          (each) => each ?? [],
+        )}
         quorumFault={present?.quorumFault}
       />
       <Loaded from={polled}>
@@ -45,7 +50,7 @@ export function ClusterScreen() {
             />
             <h2>Nodes</h2>
             <Problem text={present && (disks.error ?? sentences(...(disks.data?.problems ?? [])))} />
-            <Nodes states={states} directories={directories} />
+            <Nodes states={states} addresses={cluster.addresses} directories={directories} />
             {present?.quorum && <Quorum {...present.quorum} />}
             <h2>Traffic</h2>
             <TrafficCharts />
@@ -96,8 +101,12 @@ function Quorum({ voters, observers, leaderId, leaderEpoch, highWatermark, leade
   )
 }
 
-export function BrokerScreen({ params: { id } }: { params: Params }) {
+/** Without an id, it shows the node that serves the console. */
+export function BrokerScreen({ params }: { params: Params }) {
+  const { nodeId } = useContext(Abilities)
+  const id = params.id || nodeId
   const disks = usePolled('disks')
+  if (id === undefined) return <Heading title="Node" />
   return (
     <>
       <Heading title={`Node ${id}`} />
@@ -107,7 +116,7 @@ export function BrokerScreen({ params: { id } }: { params: Params }) {
           <Table
             label="Log directories"
             rows={directories.filter(({ brokerId }) => brokerId === Number(id))}
-            empty="The node does not respond."
+            empty="The node is down, or does not exist."
             columns={[
               {
                 title: 'Directory',

@@ -4,7 +4,7 @@
  */
 import { type ComponentChildren, createContext, type VNode } from 'preact'
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { change, useAction } from './calls.ts'
+import { CallError, change, useAction } from './calls.ts'
 import { sentences } from './format.ts'
 import { announce } from './notes.tsx'
 import { Field, Form, type Parent, Problem, ReadOnly } from './parts.tsx'
@@ -19,20 +19,32 @@ interface Opened {
 }
 
 const opened = new Signal<Opened | undefined>(undefined)
+/** Whether closing the dialog would lose input. `leaving`: the visitor is asked too, and wanted to go to another address. */
+const draft = new Signal<'none' | 'typed' | 'closing' | 'leaving'>('none')
 const DialogId = createContext(0)
 let lastId = 0
 
 /** It replaces the dialog that is open. One that comes late, after a response, must not. */
 export function openDialog(content: VNode, { mayReplace = true } = {}): void {
   if (opened.value !== undefined && !mayReplace) return
+  draft.value = 'none'
   opened.value = { id: ++lastId, content, opener: opened.value?.opener ?? document.activeElement }
 }
 
 export function closeDialog(): void {
+  draft.value = 'none'
   opened.value = undefined
 }
 
-addEventListener('hashchange', closeDialog)
+// This listener comes before that of `useAddress`, and so can keep the screen.
+addEventListener('hashchange', (event) => {
+  if (draft.value === 'none') return closeDialog()
+  event.stopImmediatePropagation()
+  // The address that the visitor wanted is now the previous one.
+  history.pushState(null, '', event.oldURL)
+  draft.value = 'leaving'
+})
+addEventListener('beforeunload', (event) => draft.value === 'none' || event.preventDefault())
 // A session that has only expired leaves a draft in place for the next one.
 access.subscribe(() => access.value === 'left' && closeDialog())
 
@@ -70,15 +82,13 @@ function returnFocus(opener: HTMLElement): () => void {
 interface DialogProps extends Parent {
   readonly title: string
   readonly isSmall?: boolean
-  /** Once something is typed, Escape asks before it closes the dialog. */
-  readonly hasDraft?: boolean | undefined
 }
 
-export function Dialog({ title, isSmall, hasDraft, children }: DialogProps) {
+export function Dialog({ title, isSmall, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null)
   const id = useId()
   const isShown = useSignal(access) === 'open'
-  const [draft, setDraft] = useState<'none' | 'typed' | 'in question'>('none')
+  const isAsking = ['closing', 'leaving'].includes(useSignal(draft))
   useLayoutEffect(() => {
     const dialog = element.current!
     // A browser closes a dialog at the second Escape in a row, whatever the page says.
@@ -94,8 +104,11 @@ export function Dialog({ title, isSmall, hasDraft, children }: DialogProps) {
   }, [isShown])
   const onCancel = (event: Event) => {
     event.preventDefault()
-    if (draft === 'none') closeDialog()
-    else setDraft('in question')
+    if (draft.value === 'none') closeDialog()
+    else draft.value = 'closing'
+  }
+  const onInput = ({ target }: Event) => {
+    if (target instanceof Element && target.closest('form') && !target.closest('[data-no-draft]')) draft.value = 'typed'
   }
   return (
     <dialog
@@ -103,27 +116,31 @@ export function Dialog({ title, isSmall, hasDraft, children }: DialogProps) {
       class={isSmall ? 'compact' : undefined}
       aria-labelledby={id}
       onCancel={onCancel}
-      onInput={() => hasDraft && setDraft('typed')}
+      onInput={onInput}
     >
       <div class="heading">
         <h2 id={id}>{title}</h2>
-        <button type="button" onClick={closeDialog}>
+        <button type="button" onClick={onCancel}>
           Close
         </button>
       </div>
-      {draft === 'in question' && <DiscardQuestion onKeep={() => setDraft('typed')} />}
+      {isAsking && <DiscardQuestion />}
       {children}
     </dialog>
   )
 }
 
-function DiscardQuestion({ onKeep }: { onKeep(): void }) {
+function DiscardQuestion() {
   const keepButton = useRef<HTMLButtonElement>(null)
   const [edited] = useState(document.activeElement)
   useLayoutEffect(() => keepButton.current?.focus(), [])
   const keep = () => {
     if (edited instanceof HTMLElement) edited.focus()
-    onKeep()
+    draft.value = 'typed'
+  }
+  const discard = () => {
+    if (draft.value === 'leaving') history.back()
+    closeDialog()
   }
   return (
     <div class="notice warn bar" role="alert">
@@ -131,7 +148,7 @@ function DiscardQuestion({ onKeep }: { onKeep(): void }) {
       <button type="button" class="small" ref={keepButton} onClick={keep}>
         Keep editing
       </button>
-      <button type="button" class="small" onClick={closeDialog}>
+      <button type="button" class="small" onClick={discard}>
         Discard it
       </button>
     </div>
@@ -163,7 +180,7 @@ export type Change = typeof change
 /** The note that reports a change, and perhaps the address to go to. Undefined keeps the dialog open, to ask again. */
 type Outcome = string | { readonly note: string; readonly address: string } | undefined
 
-interface ConfirmProps extends Parent, Pick<DialogProps, 'title' | 'hasDraft'> {
+interface ConfirmProps extends Parent, Pick<DialogProps, 'title'> {
   /** The label of the button that makes the change. */
   readonly verb: string
   readonly isWide?: boolean
@@ -180,8 +197,7 @@ interface ConfirmProps extends Parent, Pick<DialogProps, 'title' | 'hasDraft'> {
 
 /** Asks before a change, and shows that it waits. If the change fails or may have failed, the dialog stays open and says so. */
 export function Confirm(props: ConfirmProps) {
-  const { title, verb, isWide, isDestructive, isDisabled, typed, changed, hasDraft, buttons, onConfirm, children } =
-    props
+  const { title, verb, isWide, isDestructive, isDisabled, typed, changed, buttons, onConfirm, children } = props
   const id = useContext(DialogId)
   const [text, setText] = useState('')
   const { error, isRunning, run, dismiss } = useAction()
@@ -190,13 +206,24 @@ export function Confirm(props: ConfirmProps) {
     // A preview or an error may have pushed the end of the dialog out of sight.
     if (document.activeElement === submitButton.current) submitButton.current?.scrollIntoView({ block: 'nearest' })
   }, [isRunning])
-  const isReady = !isDisabled && (typed === undefined || text.trim() === typed)
+  // Another tab may turn on the read-only mode while this dialog is open.
+  const isReadOnly = useContext(ReadOnly)
+  const isReady = !isDisabled && !isReadOnly && (typed === undefined || text.trim() === typed)
   const confirm = async () => {
     // The fields are disabled meanwhile, and would lose the focus.
     submitButton.current?.focus()
     // The visitor may close this dialog before the response comes, and open another.
     const isOpen = () => opened.value?.id === id
-    const outcome = await onConfirm(change).catch((failure: Error) => {
+    // Input that is on its way, or may have arrived, is no draft any more.
+    const send: Change = async (name, input) => {
+      const hadDraft = isOpen() && draft.value !== 'none'
+      if (hadDraft) draft.value = 'none'
+      return await change(name, input).catch((failure: Error) => {
+        if (hadDraft && isOpen() && failure instanceof CallError) draft.value = 'typed'
+        throw failure
+      })
+    }
+    const outcome = await onConfirm(send).catch((failure: Error) => {
       if (!isOpen()) announce(sentences(title, failure.message), 'bad')
       throw failure
     })
@@ -210,11 +237,15 @@ export function Confirm(props: ConfirmProps) {
     if (typeof outcome !== 'string') location.hash = outcome.address
   }
   return (
-    <Dialog title={title} isSmall={!isWide} hasDraft={hasDraft}>
+    <Dialog title={title} isSmall={!isWide}>
       <Form onSubmit={() => isReady && run(confirm)} onInput={dismiss}>
         <fieldset class="stack" disabled={isRunning}>
           {children}
-          {typed !== undefined && <Field label="Type the name to confirm" value={text} onChange={setText} />}
+          {typed !== undefined && (
+            <div data-no-draft>
+              <Field label="Type the name to confirm" value={text} onChange={setText} />
+            </div>
+          )}
         </fieldset>
         {changed && !isRunning && (
           <p class="notice warn" role="alert">
@@ -224,7 +255,7 @@ export function Confirm(props: ConfirmProps) {
         <Problem text={error} />
         <div class="bar">
           <span class="muted grow" role="status">
-            {isRunning && 'Waiting for the node…'}
+            {isRunning ? 'Waiting for the node…' : isReadOnly && 'The console is read-only.'}
           </span>
           {!isRunning && buttons}
           <button

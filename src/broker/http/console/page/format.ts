@@ -31,6 +31,12 @@ export function timeText(timestamp: number): string {
   return local.toISOString().replace('T', ' ').slice(0, -1)
 }
 
+/** The node writes times in UTC, as in `until 2026-01-31T11:00:00.000Z`. This gives them the browser's zone. */
+export function withLocalTimes(text: string): string {
+  const utcTime = /(?<=\b(?:since|until|at|on|before|after) )\d{4}-\d\d-\d\dT[\d:.]+Z/g
+  return text.replace(utcTime, (time) => timeText(Date.parse(time)).slice(0, 19))
+}
+
 const timeUnits = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 }
 const sizeUnits = { TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 }
 

@@ -1,8 +1,8 @@
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Answers, usePolled } from './calls.ts'
 import { LagLine } from './chart.tsx'
-import { briefList, durationText, numberText, sentences, visible } from './format.ts'
-import { Badge, Field, Heading, Loaded, Problem } from './parts.tsx'
+import { briefList, durationText, numberText, visible } from './format.ts'
+import { Badge, Field, Heading, Loaded } from './parts.tsx'
 import { PagedTable, pagedQuery } from './table.tsx'
 import { TopicHeading } from './topic-heading.tsx'
 
@@ -40,48 +40,44 @@ function GroupList({ screen, params, empty }: { screen: 'groups' | 'readers'; pa
       </div>
       <Loaded from={groups}>
         {(list) => (
-          <>
-            <Problem text={sentences(...list.problems)} />
-            <PagedTable
-              label="Groups"
-              list={list}
-              params={params}
-              onChange={change}
-              keyOf={({ groupId }) => groupId}
-              empty={params.filter ? 'No group matches.' : empty}
-              isPartial={list.problems.length > 0}
-              columns={[
-                {
-                  title: 'Group',
-                  sort: 'name',
-                  class: 'wrap',
-                  cell: groupLink,
-                },
-                {
-                  title: 'State',
-                  sort: 'state',
-                  cell: ({ state, stalls }) => (
-                    <div class="marks">
-                      <Badge
-                        tone={stalls.length > 0 || state === 'Empty' ? 'plain' : state === 'Stable' ? 'good' : 'warn'}
-                      >
-                        {state}
-                      </Badge>
-                      <StallMark stalls={stalls} />
-                    </div>
-                  ),
-                },
-                { title: 'Topics', sort: 'topics', class: 'wrap minor', cell: ({ topics }) => briefList(topics) },
-                {
-                  title: topic === undefined ? 'Lag' : 'Lag in this topic',
-                  sort: 'lag',
-                  class: 'number',
-                  cell: lagCell,
-                },
-                { title: 'Type', sort: 'type', class: 'minor', cell: ({ type }) => type },
-              ]}
-            />
-          </>
+          <PagedTable
+            label="Groups"
+            list={list}
+            params={params}
+            onChange={change}
+            keyOf={({ groupId }) => groupId}
+            empty={params.filter ? 'No group matches.' : empty}
+            columns={[
+              {
+                title: 'Group',
+                sort: 'name',
+                class: 'wrap',
+                cell: groupLink,
+              },
+              {
+                title: 'State',
+                sort: 'state',
+                cell: ({ state, stalls }) => (
+                  <div class="marks">
+                    <Badge
+                      tone={stalls.length > 0 || state === 'Empty' ? 'plain' : state === 'Stable' ? 'good' : 'warn'}
+                    >
+                      {state}
+                    </Badge>
+                    <StallMark stalls={stalls} />
+                  </div>
+                ),
+              },
+              { title: 'Topics', sort: 'topics', class: 'wrap minor', cell: ({ topics }) => briefList(topics) },
+              {
+                title: topic === undefined ? 'Lag' : 'Lag in this topic',
+                sort: 'lag',
+                class: 'number',
+                cell: lagCell,
+              },
+              { title: 'Type', sort: 'type', class: 'minor', cell: ({ type }) => type },
+            ]}
+          />
         )}
       </Loaded>
     </>

@@ -1,12 +1,14 @@
 import type { ComponentChildren } from 'preact'
+import { useContext } from 'preact/hooks'
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
 import { type Answers, type Polled, usePolled } from './calls.ts'
+import { Certainty, currentOf, problemsOf } from './certainty.ts'
 import { TrafficCharts } from './chart.tsx'
 import { briefList, durationText, numberText, rateText, sentences, sizeText, visible } from './format.ts'
 import { groupLink, lagCell, StallMark } from './groups.tsx'
 import { bytesOf, type NodeState, Nodes, nodeStatesOf } from './nodes.tsx'
-import { currentOf, Facts, Heading, Loaded, Problem } from './parts.tsx'
+import { Facts, Heading, Loaded, Problem, Prose } from './parts.tsx'
 import { marksOf, QueueName } from './queues.tsx'
 import { Table } from './table.tsx'
 import { Trouble } from './trouble.tsx'
@@ -27,7 +29,7 @@ export function HomeScreen() {
   const disks = usePolled('disks', {}, { isDue: isBroker, ...inTurn })
   const transactions = usePolled('transactions', {}, { isDue: isBroker, ...inTurn })
   const directories = currentOf(disks)?.directories
-  const states = statesOf(home, cluster)
+  const states = statesOf(home, cluster, useContext(Certainty).isCurrent)
   return (
     <>
       <Heading title="Home" />
@@ -52,7 +54,7 @@ export function HomeScreen() {
               </>
             )}
             <Panel title="Nodes" more="Cluster details" href={link('cluster')}>
-              <Nodes states={states} directories={directories} isBrief />
+              <Nodes states={states} addresses={home.data.addresses} directories={directories} isBrief />
             </Panel>
           </div>
           {!isBroker && (
@@ -69,56 +71,62 @@ export function HomeScreen() {
 type Checks = { readonly [Name in 'home' | 'trouble' | 'cluster' | 'disks' | 'transactions']: Polled<Answers[Name]> }
 
 /** The verdict, the count of brokers and the table of nodes all go by these states, so that they agree. */
-function statesOf(home: Checks['home'], cluster: Checks['cluster']): NodeState[] {
+function statesOf(home: Checks['home'], cluster: Checks['cluster'], isNodeCurrent: boolean): NodeState[] {
   if (home.data === undefined) return []
-  const { brokers, isReady, warnings } = home.data
-  const probed = home.error === undefined ? currentOf(cluster) : undefined
+  const { brokers, isReady } = home.data
+  const probed = currentOf(home) && currentOf(cluster)
   if (probed !== undefined) {
     // The metadata is polled more often, so it may be the first to know that a broker is down.
     const isFenced = (id: number) => brokers.some((broker) => broker.id === id && !broker.isUp)
     return nodeStatesOf(probed).map((state) => (isFenced(state.id) ? { ...state, isUp: false } : state))
   }
-  // Metadata stands still without a controller. The node is then not ready, or has a warning if it is only a broker.
-  const isCurrent = isReady && warnings.length === 0 && (home.error ?? cluster.error) === undefined
+  const isCurrent = isNodeCurrent && isReady && currentOf(home) !== undefined && cluster.error === undefined
   return brokers.map(({ id, isUp }) => ({ id, isUp: isUp && !isCurrent ? null : isUp }))
 }
 
 /** Calls the cluster healthy only when every check has answered. */
 function Health({ home, trouble, cluster, disks, transactions, states }: Checks & { states: readonly NodeState[] }) {
+  const { isComplete } = useContext(Certainty)
   const causes = [currentOf(trouble), currentOf(cluster)?.causes, currentOf(disks)?.causes].flatMap(
     (each) => each ?? [],
   )
   const checks = home.data?.isBroker === false ? [home, trouble] : [home, trouble, cluster, disks, transactions]
-  const problems = [disks, transactions].flatMap(({ data }) => data?.problems ?? [])
-  const gaps = sentences(...new Set([...checks.flatMap(({ error }) => error ?? []), ...problems]))
+  const gaps = sentences(...new Set(checks.flatMap((check) => check.error ?? problemsOf(check))))
   const longOpen = (currentOf(transactions)?.rows ?? []).filter(({ ageMs }) => (ageMs ?? 0) >= longTransactionMs)
+  const remarks = currentOf(cluster)?.remarks ?? []
   if (causes.length > 0 || longOpen.length > 0) {
     return (
       <>
-        <Trouble causes={causes} quorumFault={currentOf(cluster)?.quorumFault} />
+        <Trouble causes={[...causes, ...remarks]} quorumFault={currentOf(cluster)?.quorumFault} />
         {longOpen.length > 0 && <LongTransactions rows={longOpen} />}
         <Problem text={gaps} />
       </>
     )
   }
   if (gaps !== '') return <Verdict tone="warn" title="The cluster's health is not known" text={gaps} />
-  if (home.data === undefined || checks.some(({ data }) => data === undefined)) {
-    return <Verdict tone="plain" title="Checking the cluster…" text="Nodes, replicas and disks are being checked." />
-  }
+  const checking = (
+    <Verdict tone="plain" title="Checking the cluster…" text="Nodes, replicas and disks are being checked." />
+  )
+  if (home.data === undefined || checks.some((check: Polled<unknown>) => currentOf(check) === undefined))
+    return checking
   const { nodeId, isReady, isBroker, warnings } = home.data
   if (!isReady) return <Verdict tone="bad" title={`Node ${nodeId} is not ready`} text={sentences(...warnings)} />
   if (warnings.length > 0)
     return <Verdict tone="warn" title={`Node ${nodeId} needs attention`} text={sentences(...warnings)} />
   // The checks answer at different times, so a cause can be gone before its node is seen again.
-  const down = states.find(({ isUp }) => !isUp)
+  const down = states.find(({ isUp }) => isUp === false)
   if (down !== undefined)
     return <Verdict tone="warn" title={`Node ${down.id} is down`} text="It is being checked again." />
+  if (!isComplete) return checking
   return isBroker ? (
-    <Verdict
-      tone="good"
-      title="The cluster is healthy"
-      text="All nodes are up, all replicas are in sync, and the disks have room."
-    />
+    <>
+      <Verdict
+        tone="good"
+        title="The cluster is healthy"
+        text="All nodes are up, all replicas are in sync, and the disks have room."
+      />
+      <Trouble causes={remarks} quorumFault={null} />
+    </>
   ) : (
     <Verdict
       tone="good"
@@ -147,7 +155,9 @@ function Verdict({ tone, title, text }: { tone: 'good' | 'warn' | 'bad' | 'plain
   return (
     <div class={`card verdict ${tone}`}>
       <h2>{title}</h2>
-      <p class="muted">{text}</p>
+      <p class="muted">
+        <Prose text={text} />
+      </p>
     </div>
   )
 }
@@ -250,30 +260,26 @@ function LaggingGroups() {
   return (
     <Panel title="Groups with the most lag" more="All groups" href={link('groups', { sort: 'lag', descending: 'on' })}>
       <Loaded from={groups}>
-        {({ rows, problems }) => (
-          <>
-            <Problem text={sentences(...problems)} />
-            <Table
-              label="Groups with the most lag"
-              rows={rows.filter(({ lag, topics }) => lag !== 0 && topics.length > 0).slice(0, maxRows)}
-              keyOf={({ groupId }) => groupId}
-              empty="No lag was found."
-              isPartial={problems.length > 0}
-              columns={[
-                {
-                  title: 'Group',
-                  class: 'wrap',
-                  value: ({ groupId }) => groupId,
-                  cell: (row) => (
-                    <>
-                      {groupLink(row)} <StallMark stalls={row.stalls} />
-                    </>
-                  ),
-                },
-                { title: 'Lag', class: 'number', value: ({ lag }) => lag, cell: lagCell },
-              ]}
-            />
-          </>
+        {({ rows }) => (
+          <Table
+            label="Groups with the most lag"
+            rows={rows.filter(({ lag, topics }) => lag !== 0 && topics.length > 0).slice(0, maxRows)}
+            keyOf={({ groupId }) => groupId}
+            empty="No lag was found."
+            columns={[
+              {
+                title: 'Group',
+                class: 'wrap',
+                value: ({ groupId }) => groupId,
+                cell: (row) => (
+                  <>
+                    {groupLink(row)} <StallMark stalls={row.stalls} />
+                  </>
+                ),
+              },
+              { title: 'Lag', class: 'number', value: ({ lag }) => lag, cell: lagCell },
+            ]}
+          />
         )}
       </Loaded>
     </Panel>
@@ -285,31 +291,28 @@ function TroubledQueues() {
   return (
     <Panel title="Queues that need attention" more="All queues" href={link('queues')}>
       <Loaded from={queues}>
-        {({ rows, problems, uncheckedCount }) => (
-          <>
-            <Problem text={sentences(...problems)} />
-            <Table
-              label="Queues that need attention"
-              rows={rows.filter((row) => marksOf(row).length > 0)}
-              pageSize={maxRows}
-              empty="No job has failed, is stuck, or lacks a worker."
-              isPartial={problems.length > 0 || uncheckedCount > 0}
-              columns={[
-                {
-                  title: 'Queue',
-                  class: 'wrap',
-                  value: ({ groupId, counts }) => groupId ?? counts?.topic,
-                  cell: (row) => <QueueName {...row} />,
-                },
-                {
-                  title: 'Jobs',
-                  value: (row) => -marksOf(row).length,
-                  cell: (row) => <div class="marks">{marksOf(row)}</div>,
-                },
-                { title: 'Waiting', class: 'number', value: ({ counts }) => counts?.waiting },
-              ]}
-            />
-          </>
+        {({ rows, uncheckedCount }) => (
+          <Table
+            label="Queues that need attention"
+            rows={rows.filter((row) => marksOf(row).length > 0)}
+            pageSize={maxRows}
+            empty="No job has failed, is stuck, or lacks a worker."
+            isPartial={uncheckedCount > 0}
+            columns={[
+              {
+                title: 'Queue',
+                class: 'wrap',
+                value: ({ groupId, counts }) => groupId ?? counts?.topic,
+                cell: (row) => <QueueName {...row} />,
+              },
+              {
+                title: 'Jobs',
+                value: (row) => -marksOf(row).length,
+                cell: (row) => <div class="marks">{marksOf(row)}</div>,
+              },
+              { title: 'Waiting', class: 'number', value: ({ counts }) => counts?.waiting },
+            ]}
+          />
         )}
       </Loaded>
     </Panel>

@@ -1,10 +1,11 @@
 import { createContext, type VNode } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
+import type { Answers } from './calls.ts'
 import { Check, Field } from './parts.tsx'
 import { access } from './session.ts'
 
-/** The parts of the node's status that decide how schemas and ACLs are changed. */
-export const Abilities = createContext({ needsLogin: false, hasRegistry: false })
+/** The parts of the node's status that screens and dialogs need. It is empty until the node has answered. */
+export const Abilities = createContext<Partial<Pick<Answers['status'], 'nodeId' | 'needsLogin' | 'hasRegistry'>>>({})
 
 const noLogin = { user: '', password: '', isKept: false }
 
@@ -26,7 +27,7 @@ export function useLogin(): { readonly login: object; readonly fields: VNode | n
     setLogin(next)
   }
   const fields = (
-    <fieldset class="login">
+    <fieldset class="login" data-no-draft>
       <legend>This change needs the rights of a Kafka user</legend>
       <div class="row">
         <Field label="Your user" value={login.user} onChange={(user) => change({ user })} />

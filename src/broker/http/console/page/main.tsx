@@ -2,12 +2,13 @@ import { render } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { link, useAddress } from './address.ts'
 import { noResponse, usePolled } from './calls.ts'
+import { Certainty, certaintyOfNode } from './certainty.ts'
 import { DialogHost } from './dialogs.tsx'
 import { sentences } from './format.ts'
 import { Abilities } from './login.tsx'
 import { Notes } from './notes.tsx'
 import { OtherConsoles } from './other-consoles.tsx'
-import { Badge, Check, ReadOnly } from './parts.tsx'
+import { Badge, Check, Prose, ReadOnly } from './parts.tsx'
 import { usePreference } from './preferences.ts'
 import { sections } from './screens.ts'
 import { access } from './session.ts'
@@ -16,7 +17,8 @@ import { useSignal } from './signal.ts'
 
 function App() {
   const { screen, params } = useAddress()
-  const { data: status, error } = usePolled('status')
+  const polled = usePolled('status')
+  const { data: status, error } = polled
   const [theme, setTheme] = usePreference('theme')
   const [readOnly, setReadOnly] = usePreference('read-only')
   const isSignedIn = useSignal(access) === 'open'
@@ -67,21 +69,24 @@ function App() {
         </header>
       )}
       <main>
-        <Abilities.Provider value={status ?? { needsLogin: false, hasRegistry: false }}>
+        <Abilities.Provider value={status ?? {}}>
           {isSignedIn && problems.length > 0 && (!showsCauses || error || !status?.isReady) && (
             <div class="notice warn part" role="alert">
               <p>
-                {sentences(...problems, '')} {!showsCauses && !error && <a href={link('cluster')}>What to do</a>}
+                <Prose text={sentences(...problems, '')} />{' '}
+                {!showsCauses && !error && <a href={link('cluster')}>What to do</a>}
               </p>
               {error === noResponse && <OtherConsoles consoles={consoles} />}
             </div>
           )}
-          {isSignedIn ? (
-            <Screen key={params.topic ?? params.group ?? params.id ?? params.subject} params={params} />
-          ) : (
-            <SignInScreen />
-          )}
-          <DialogHost />
+          <Certainty.Provider value={certaintyOfNode(polled)}>
+            {isSignedIn ? (
+              <Screen key={params.topic ?? params.group ?? params.id ?? params.subject} params={params} />
+            ) : (
+              <SignInScreen />
+            )}
+            <DialogHost />
+          </Certainty.Provider>
         </Abilities.Provider>
         {isSignedIn && <Notes />}
       </main>

@@ -1,4 +1,5 @@
 import type { Preview } from '../api/preview.ts'
+import { sizeOf } from '../api/range-size.ts'
 import { type Answers, CallError, call, pause } from './calls.ts'
 
 export const maxRecords = 500
@@ -16,10 +17,16 @@ export class MessageFeed {
   unstable = 0
   reachedTimestamp: number | null = null
   oversized: Answers['messages']['oversized']
+  /** Partitions that the last answer could not read. */
   unreadable: readonly number[] = []
+  /** Partitions that could not be read when the search began. It never gets to their older messages. */
+  leftOut: readonly number[] = []
+  /** Records of the live tail that are not followed by the next older ones. */
+  readonly beforeGap = new WeakSet<Preview>()
   hasSkippedValues = false
   /** Records were dropped to stay within `maxRecords`. */
   isTrimmed = false
+  isTopicEmpty = false
   isSearching = true
   error: string | undefined
   warning: string | undefined
@@ -32,6 +39,8 @@ export class MessageFeed {
   readonly #closed = new AbortController()
   readonly #ends = new Map<number, Answers['messages']['ends'][number]>()
   #rest: Answers['messages']['rest'] | undefined
+  /** Newer messages than the first record were dropped or skipped. */
+  #lacksNewest = false
 
   constructor(query: object, onChange: () => void) {
     this.#query = query
@@ -67,27 +76,31 @@ export class MessageFeed {
     if (this.#rest === undefined) {
       this.#noteEnds(answer)
       this.warning = answer.warning
+      this.leftOut = answer.unreadable
     }
     // A partition that is offline now keeps its place for the next step.
     this.#rest = [
       ...answer.rest,
       ...(this.#rest ?? []).filter(({ partition }) => answer.unreadable.includes(partition)),
     ]
-    this.left = this.#rest.reduce((sum, range) => sum + range.endOffset - range.nextOffset, 0)
+    this.left = sizeOf(this.#rest)
     this.reachedTimestamp = answer.reachedTimestamp
-    this.isTrimmed ||= this.records.length + answer.records.length > maxRecords
+    this.#lacksNewest ||= this.records.length + answer.records.length > maxRecords
+    this.isTrimmed ||= this.#lacksNewest
     this.records = [...this.records, ...answer.records].slice(-maxRecords)
   }
 
   /** Forgets the messages of a topic that was deleted. */
   #clear(): void {
     Object.assign(this, { records: [], searched: 0, left: 0, skipped: 0, isTrimmed: false, oversized: undefined })
+    this.#lacksNewest = false
     this.#ends.clear()
     this.#rest = undefined
   }
 
   async #addNew(signal: AbortSignal): Promise<void> {
-    const answer = await this.#ask({ after: [...this.#ends.values()] }, signal)
+    const leftOut = this.leftOut.map((partition) => ({ partition }))
+    const answer = await this.#ask({ after: [...this.#ends.values()], leftOut }, signal)
     if (answer !== undefined && this.#rest === undefined) this.#addToEnd(answer)
     else if (answer !== undefined) {
       // After `broker.reset()`, the offsets start again.
@@ -100,6 +113,11 @@ export class MessageFeed {
       ]
       this.#noteEnds(answer)
       this.skipped += answer.left
+      this.#lacksNewest ||= answer.left > 0
+      if (this.#lacksNewest && answer.records.length > 0) {
+        this.beforeGap.add(answer.records.at(-1)!)
+        this.#lacksNewest = false
+      }
       this.records = all.slice(0, maxRecords)
       if (all.length > maxRecords) {
         this.isTrimmed = true
@@ -107,6 +125,18 @@ export class MessageFeed {
       }
     }
     this.#onChange()
+  }
+
+  /** Forgets the messages that were deleted since they were listed. */
+  #dropDeleted({ ends }: Answers['messages']): void {
+    const firsts = new Map(ends.map(({ partition, nextOffset }) => [partition, nextOffset]))
+    this.records = this.records.filter(({ partition, offset }) => offset >= (firsts.get(partition) ?? 0))
+    this.#rest = this.#rest?.map((range) => ({
+      ...range,
+      nextOffset: Math.max(range.nextOffset, firsts.get(range.partition) ?? 0),
+    }))
+    this.left = Math.min(this.left, sizeOf(this.#rest ?? []))
+    this.isTopicEmpty = sizeOf(ends) === 0
   }
 
   #noteEnds({ ends }: Answers['messages']): void {
@@ -121,6 +151,7 @@ export class MessageFeed {
         this.isRecreated = true
       }
       this.topicId = answer.topicId
+      this.#dropDeleted(answer)
       this.error = undefined
       this.searched += answer.searched
       this.unreadable = answer.unreadable

@@ -3,7 +3,7 @@ import { suggested } from '../../../../foundation/base/suggested-command/index.t
 import type { Match, Message, Preview } from '../api/preview.ts'
 import { link, type Params } from './address.ts'
 import { Bytes, binaryOf, hexOf } from './bytes.tsx'
-import { callForBytes, useAction, usePolled } from './calls.ts'
+import { type Answers, callForBytes, useAction, usePolled } from './calls.ts'
 import { Action, Dialog, openDialog } from './dialogs.tsx'
 import { FixtureDialog } from './fixture-dialog.tsx'
 import { counted, sizeText, timeText, visible } from './format.ts'
@@ -17,8 +17,8 @@ type MessagePosition = Pick<Message, 'topic' | 'partition' | 'offset'> & { reado
 const titleOf = ({ partition, offset }: MessagePosition) => `Partition ${partition}, offset ${offset}`
 
 /** One message at an address of its own. */
-export function MessageScreen({ params: { topic = '', partition = '', offset = '' } }: { params: Params }) {
-  const position = { topic, partition: Number.parseInt(partition, 10), offset: Number.parseInt(offset, 10) }
+export function MessageScreen({ params: { topic = '', partition = '', offset = '', topicId } }: { params: Params }) {
+  const position = { topic, topicId, partition: Number.parseInt(partition, 10), offset: Number.parseInt(offset, 10) }
   return (
     <>
       <Heading kind="Topic" title={topic}>
@@ -26,7 +26,7 @@ export function MessageScreen({ params: { topic = '', partition = '', offset = '
       </Heading>
       <section class="card padded stack">
         <h2>{titleOf(position)}</h2>
-        <MessageView key={titleOf(position)} position={position} />
+        <MessageView key={`${topicId} ${titleOf(position)}`} position={position} />
       </section>
     </>
   )
@@ -85,6 +85,7 @@ function MessageView({ position, mark }: ViewProps) {
     topic: position.topic,
     partition: `${position.partition}`,
     offset: `${position.offset}`,
+    topicId: polled.data?.topicId ?? '',
   })
   return (
     <Loaded from={polled}>
@@ -144,8 +145,8 @@ function Headers({ record: { headers, headerCount }, mark }: { record: Message; 
 }
 
 /** The key or the value. */
-function Part({ record, part, mark }: { record: Message; part: 'key' | 'value'; mark: string | undefined }) {
-  const { topic, partition, offset, [part]: text, [`${part}Base64` as const]: base64 } = record
+function Part({ record, part, mark }: { record: Answers['message']; part: 'key' | 'value'; mark: string | undefined }) {
+  const { topic, topicId, partition, offset, [part]: text, [`${part}Base64` as const]: base64 } = record
   const size = record[`${part}Bytes`]
   const binary = binaryOf(text, base64)
   const decoded = record.decoded?.[part]
@@ -154,7 +155,7 @@ function Part({ record, part, mark }: { record: Message; part: 'key' | 'value'; 
   const { error, run } = useAction()
   const whole = async () =>
     record.isCut
-      ? await callForBytes('download', { topic, partition, offset, part })
+      ? await callForBytes('download', { topic, topicId, partition, offset, part })
       : new Blob([(binary as Uint8Array<ArrayBuffer> | undefined) ?? text ?? ''])
   const textOf = async () => {
     if (json?.endsWith('…'))

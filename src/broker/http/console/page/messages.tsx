@@ -1,9 +1,10 @@
-import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
+import { useContext, useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { RecordJson } from '../../../../client/engine/index.ts'
 import type { Preview } from '../api/preview.ts'
 import { link, type Params, replaceAddress } from './address.ts'
 import { Bytes, briefKey } from './bytes.tsx'
 import { call, changeCount, useAction } from './calls.ts'
+import { Certainty } from './certainty.ts'
 import { Action, closeDialog, openDialog } from './dialogs.tsx'
 import { ColumnsDialog, columnNamesOf, fieldColumns } from './field-columns.tsx'
 import { FixtureDialog } from './fixture-dialog.tsx'
@@ -69,6 +70,8 @@ function Results({ params, search: { from, partition }, round }: ResultsProps) {
   const query = { topic, text, key, header, where, columns, from: from?.text, partition, uncommitted, round }
   const feed = useFeed(query, isLive && !from)
   const { error, isRunning, run } = useAction()
+  const isComplete = useContext(Certainty).isComplete && feed.error === undefined && feed.leftOut.length === 0
+  const unreadable = feed.unreadable.filter((each) => !feed.leftOut.includes(each))
 
   const open = (preview: Preview) => openDialog(<MessageDialog preview={preview} mark={text} topicId={feed.topicId} />)
   const showColumns = (next: string) => {
@@ -91,12 +94,17 @@ function Results({ params, search: { from, partition }, round }: ResultsProps) {
         <p class="notice warn">The topic was deleted and created again. The list has only its new messages.</p>
       )}
       <Problem text={error ?? feed.error} />
-      {feed.unreadable.length > 0 && (
-        <Problem text={`Partitions that cannot be read now are left out: ${briefList(feed.unreadable, 20)}`} />
+      {feed.leftOut.length > 0 && (
+        <Problem
+          text={`Partitions that could not be read are left out: ${briefList(feed.leftOut, 20)}. Press Search to try them again.`}
+        />
+      )}
+      {unreadable.length > 0 && (
+        <Problem text={`Partitions that cannot be read now are left out: ${briefList(unreadable, 20)}`} />
       )}
       {feed.oversized && (
         <Problem
-          text={`Batches that are too large to decompress here are left out, such as offset ${feed.oversized.offset} of partition ${feed.oversized.partition}. rookery consume reads them.`}
+          text={`Batches that are too large to decompress here are left out, such as offset ${feed.oversized.offset} of partition ${feed.oversized.partition}. \`rookery consume\` reads them.`}
         />
       )}
       {feed.hasSkippedValues && (
@@ -104,7 +112,7 @@ function Results({ params, search: { from, partition }, round }: ResultsProps) {
       )}
       <div class="bar">
         <span class="muted grow" role="status" aria-live={isLive ? 'off' : 'polite'}>
-          {summaryOf(feed, from ? 'oldest' : 'newest', isFiltered)}
+          {summaryOf(feed, from ? 'oldest' : 'newest', isFiltered, isComplete)}
         </span>
         <div class="bar">
           <button type="button" onClick={chooseColumns}>
@@ -133,6 +141,10 @@ function Results({ params, search: { from, partition }, round }: ResultsProps) {
         pageSize={maxRecords}
         keyOf={({ partition, offset }) => `${partition} ${offset}`}
         empty={emptyText(feed)}
+        isPartial={!isComplete || unreadable.length > 0}
+        gapAfter={(row) =>
+          feed.beforeGap.has(row) ? 'Messages are left out here. Press Search to load them.' : undefined
+        }
         columns={columnsOf(open, fieldColumns(columnNamesOf(columns).names, feed.records), Boolean(params.text))}
       />
       {feed.left > 0 && (
@@ -201,7 +213,8 @@ const valueColumn: Column<Preview> = {
 
 function Progress({ feed, isForwards }: { feed: MessageFeed; isForwards: boolean }) {
   const { searched, left, reachedTimestamp, isSearching } = feed
-  const reached = reachedTimestamp === null ? '' : `, ${isForwards ? 'up' : 'back'} to ${timeText(reachedTimestamp)}`
+  const reached =
+    reachedTimestamp === null ? '' : `, ${isForwards ? 'up to about' : 'back to'} ${timeText(reachedTimestamp)}`
   return (
     <div class="bar start">
       <Meter label="Searched" part={searched} whole={searched + left} />
@@ -236,13 +249,15 @@ function useFeed(input: object, isLive: boolean): MessageFeed {
 }
 
 function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) {
-  const [form, setForm] = useState(params)
+  const [form, setForm] = useState<Params>({})
   // On a phone all fields but the first are folded away, unless one of them is in use.
   const { key, header, from, partition, where, uncommitted } = params
   const isInUse = Boolean(key || header || from || partition || where || uncommitted)
   const [isOpen, setOpen] = useState(isInUse)
   useLayoutEffect(() => setOpen((wasOpen) => wasOpen || isInUse), [isInUse])
-  const shown = JSON.stringify(params)
+  // Other columns are no other search, so they leave the fields as they are typed.
+  const { columns, ...searched } = params
+  const shown = JSON.stringify(searched)
   useLayoutEffect(() => setForm(JSON.parse(shown)), [shown])
   const field = (name: string) => ({
     value: form[name],
@@ -252,8 +267,8 @@ function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) 
     const read = readSearch(form)
     const next = 'error' in read ? form : { ...form, from: read.from?.text ?? '' }
     setForm(next)
-    if (link('messages', next) === link('messages', params)) onRepeat()
-    else location.hash = link('messages', next)
+    if (link('messages', next) === link('messages', searched)) onRepeat()
+    else location.hash = link('messages', { ...next, columns: columns ?? '' })
   }
   return (
     <Form layout="row" onSubmit={submit}>
@@ -285,17 +300,16 @@ function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) 
 }
 
 function summaryOf(
-  { records, searched, left, skipped, unstable, isSearching, isTrimmed }: MessageFeed,
+  { records, searched, left, skipped, unstable, isSearching, isTrimmed, oversized, hasSkippedValues }: MessageFeed,
   first: string,
   isFiltered: boolean,
+  isComplete: boolean,
 ): string {
+  // A long live tail gives up the older offsets, so nothing being left does not always mean that all were searched.
+  const isWhole = isComplete && !isTrimmed && skipped === 0 && oversized === undefined && !hasSkippedValues
   return [
     isSearching ? 'Searching…' : `${counted(records.length, 'message')}, ${first} first`,
-    // A long live tail gives up the older offsets, so nothing being left does not always mean that all were searched.
-    isFiltered &&
-      searched > 0 &&
-      left === 0 &&
-      `searched ${isTrimmed || skipped > 0 ? '' : 'all '}${counted(searched, 'offset')}`,
+    isFiltered && searched > 0 && left === 0 && `searched ${isWhole ? 'all ' : ''}${counted(searched, 'offset')}`,
     skipped > 0 && `${numberText(skipped)} skipped to keep up`,
     unstable > 0 && `${counted(unstable, 'offset')} held back by an open transaction`,
     isTrimmed && `the list keeps the last ${maxRecords} loaded`,
@@ -304,10 +318,9 @@ function summaryOf(
     .join(' · ')
 }
 
-function emptyText({ isSearching, error, unreadable, searched, left, unstable }: MessageFeed): string {
+function emptyText({ isSearching, isTopicEmpty, searched, left, unstable }: MessageFeed): string {
   if (isSearching) return 'Searching…'
-  if (searched > 0) return left > 0 ? 'No match so far.' : 'No message matches.'
-  if (error !== undefined || unreadable.length > 0) return 'Nothing could be read.'
+  if (searched > 0 && !isTopicEmpty) return left > 0 ? 'No match so far.' : 'No message matches.'
   return unstable > 0 ? 'No committed messages. "Include uncommitted" shows the others.' : 'No messages.'
 }
 

@@ -25,12 +25,13 @@ export function nodeStatesOf({ nodes, downNodes }: ClusterDescription): NodeStat
 
 interface NodesProps {
   readonly states: readonly NodeState[]
+  readonly addresses: Answers['home']['addresses']
   readonly directories: readonly Directory[] | undefined
   /** Shows only the state and the disk. */
   readonly isBrief?: boolean
 }
 
-export function Nodes({ states, directories = [], isBrief }: NodesProps) {
+export function Nodes({ states, addresses, directories = [], isBrief }: NodesProps) {
   const rows = states.map((state) => {
     const own = directories.filter(({ brokerId }) => brokerId === state.id)
     // Directories may share a disk, so their space cannot be added up. The fullest one fails first.
@@ -44,7 +45,7 @@ export function Nodes({ states, directories = [], isBrief }: NodesProps) {
       cell: ({ id, node }) => (
         <>
           {node ? <a href={link('broker', { id: String(id) })}>Node {id}</a> : `Node ${id}`}
-          <small class="minor">{node && `${node.host}:${node.port}`}</small>
+          <small class="minor">{addresses[id]}</small>
         </>
       ),
     },
@@ -54,7 +55,12 @@ export function Nodes({ states, directories = [], isBrief }: NodesProps) {
       value: ({ isUp }) => Number(isUp),
       cell: ({ isUp, node }) => (
         <>
-          {isUp === null ? <Badge>Unknown</Badge> : <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>}
+          {/* A node that has just answered is up, even if the metadata stands still. */}
+          {isUp === null ? (
+            <Badge>Unknown</Badge>
+          ) : (
+            <span class={isUp ? 'badge good' : 'badge bad'}>{isUp ? 'Up' : 'Down'}</span>
+          )}
           {/* The second sentence is advice for the command line. */}
           <small>{node?.fault?.split('. ')[0]}</small>
         </>

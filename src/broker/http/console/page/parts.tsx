@@ -1,8 +1,9 @@
 import { type ComponentChildren, createContext } from 'preact'
-import { useLayoutEffect, useRef } from 'preact/hooks'
+import { useContext, useLayoutEffect, useRef } from 'preact/hooks'
 import { link, type Params } from './address.ts'
 import type { Polled } from './calls.ts'
-import { sentences, visible } from './format.ts'
+import { Certainty, problemsOf, useCertainty } from './certainty.ts'
+import { sentences, visible, withLocalTimes } from './format.ts'
 
 export const ReadOnly = createContext(true)
 
@@ -57,33 +58,33 @@ export function Tabs({ label, tabs, current, params, screen }: TabsProps) {
 export function Problem({ text }: { text: string | null | undefined }) {
   return text ? (
     <p class="notice bad" role="alert">
-      {text}
+      <Prose text={text} />
     </p>
   ) : null
 }
 
-export function Loaded<T>({
-  from: { data, error },
-  children,
-}: {
-  from: Polled<T>
-  children: (data: T) => ComponentChildren
-}) {
+/** Draws an answer, says what it leaves out, and tells the parts within how certain it is. */
+export function Loaded<T>({ from, children }: { from: Polled<T>; children: (data: T) => ComponentChildren }) {
+  const { data, error } = from
   return (
-    <>
+    <Certainty.Provider value={useCertainty(from)}>
       <Problem text={error && data !== undefined ? sentences(error, 'The figures below are out of date.') : error} />
+      <Problem text={sentences(...problemsOf(from))} />
       {data === undefined ? !error && <p class="empty">Loading…</p> : children(data)}
-    </>
+    </Certainty.Provider>
   )
 }
 
-/** The last answer, unless a later call has failed. */
-export function currentOf<T>({ data, error }: Polled<T>): T | undefined {
-  return error === undefined ? data : undefined
+/** Says that there is nothing, if that is certain. `isPartial` is a doubt that only the screen knows of. */
+export function Empty({ isPartial, children }: Parent & { isPartial?: boolean | undefined }) {
+  const { isComplete } = useContext(Certainty)
+  return <div class="card empty">{isComplete && !isPartial ? children : 'None was found so far.'}</div>
 }
 
+/** `good` claims health, so it becomes a question while the screen is not current. */
 export function Badge({ tone = 'plain', children }: Parent & { tone?: 'good' | 'warn' | 'bad' | 'accent' | 'plain' }) {
-  return <span class={`badge ${tone}`}>{children}</span>
+  const isInDoubt = !useContext(Certainty).isCurrent && tone === 'good'
+  return isInDoubt ? <span class="badge plain">{children}?</span> : <span class={`badge ${tone}`}>{children}</span>
 }
 
 export function Meter({
@@ -109,7 +110,7 @@ export function Meter({
 export function Prose({ text }: { text: string }) {
   return (
     <>
-      {text.split('`').map((part, index) =>
+      {text.split(/`([^`]+)`/).map((part, index) =>
         index % 2 === 1 ? (
           <code key={index} class="command">
             {/* A browser would also break a line at the hyphens of an option. */}
@@ -124,7 +125,7 @@ export function Prose({ text }: { text: string }) {
             )}
           </code>
         ) : (
-          part
+          withLocalTimes(part)
         ),
       )}
     </>

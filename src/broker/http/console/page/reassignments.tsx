@@ -51,8 +51,8 @@ export function ReassignmentsScreen() {
                 {
                   title: 'Size',
                   class: 'number minor',
-                  value: ({ totalBytes }) => totalBytes,
-                  cell: ({ totalBytes }) => sizeText(totalBytes),
+                  value: ({ bytes }) => bytes,
+                  cell: ({ bytes }) => sizeText(bytes),
                 },
                 {
                   title: 'Progress',

@@ -14,16 +14,15 @@ const targets = Object.entries({ beginning: 'The beginning', end: 'The end', '':
 
 /** The present members, since the visitor may stop them while a dialog is open, and whether the group has left `shown`. */
 export function useGroupNow(group: Group, shown: Positions = group.offsets) {
-  const { data: now = group, error } = usePolled('group', { group: group.groupId })
+  const { data: now = group, isMissing } = usePolled('group', { group: group.groupId })
   const committed = new Map(now.offsets.map((each) => [partitionOrder(each), each.committedOffset]))
   const hasMoved =
     now !== group &&
     ((shown === group.offsets && now.offsets.length !== shown.length) ||
       shown.some((each) => (committed.get(partitionOrder(each)) ?? null) !== each.committedOffset))
-  const isGone = error?.startsWith('There is no group')
   return {
     members: now.members,
-    changed: isGone ? 'The group was deleted.' : hasMoved && 'The group has other offsets now.',
+    changed: isMissing ? 'The group was deleted.' : hasMoved && 'The group has other offsets now.',
   }
 }
 
@@ -120,7 +119,7 @@ export function ResetDialog({ group: shown }: { group: Group }) {
   )
 }
 
-function effectOf({ committedOffset, newOffset, jobs }: Preview['resets'][number]): string {
+function effectOf({ committedOffset, newOffset, deletedCount, jobs }: Preview['resets'][number]): string {
   if (committedOffset === null) return 'First commit'
   if (jobs !== undefined) {
     const { skipped, repeated, isExact } = jobs
@@ -130,7 +129,7 @@ function effectOf({ committedOffset, newOffset, jobs }: Preview['resets'][number
     ]
     return effects.flatMap((text) => (text ? (isExact ? text : `Up to ${text}`) : [])).join('. ') || 'None'
   }
-  const step = newOffset - committedOffset
+  const step = newOffset - committedOffset - deletedCount
   if (step === 0) return 'None'
   return step > 0 ? `Skips ${numberText(step)}` : `Reads ${numberText(-step)} again`
 }

@@ -67,7 +67,6 @@ export function SchemaDialog({ subject, from }: Props) {
       title={from ? `New version of ${visible(subject)}` : 'New schema'}
       verb={mayRegister ? 'Register' : 'Preview'}
       isWide
-      hasDraft
       changed={isOvertaken && `Version ${latestNow.version} was registered after this preview.`}
       buttons={
         <button
@@ -128,7 +127,7 @@ export function SchemaDialog({ subject, from }: Props) {
       })}
       {fields}
       {preview?.latest && preview.sameVersion === null && (
-        <SchemaDiff from={preview.latest} to={{ ...schemaOf(), isCut: false }} />
+        <SchemaDiff from={preview.latest} to={{ ...schemaOf(), text: preview.text, isCut: false }} />
       )}
       {preview && <Verdict preview={preview} />}
     </Confirm>

@@ -27,8 +27,8 @@ interface Section {
 
 /**
  * The menu, and every screen. To add a screen, list it here and list its calls in `api/calls.ts`. It gets its data from
- * `usePolled`, and draws it with `Heading`, `Loaded` and `Table`. A change is an `Action` that opens a `Confirm`
- * (`dialogs.tsx`).
+ * `usePolled`, and draws it with `Heading`, `Loaded` and `Table`, which follow `certainty.ts`.
+ * A change is an `Action` that opens a `Confirm` (`dialogs.tsx`).
  */
 export const sections: readonly Section[] = [
   {

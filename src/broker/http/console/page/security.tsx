@@ -185,7 +185,7 @@ export function AclsScreen({ params: { filter = '', user = '' } }: { params: Par
                     value: ({ permission, operation }) => `${permission} ${operation}`,
                     cell: ({ permission, operation }) => (
                       <>
-                        <Badge tone={permission === 'allow' ? 'good' : 'bad'}>
+                        <Badge tone={permission === 'allow' ? 'accent' : 'bad'}>
                           {permission === 'allow' ? 'Allow' : 'Deny'}
                         </Badge>{' '}
                         {operation}

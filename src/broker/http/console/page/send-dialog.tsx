@@ -7,6 +7,7 @@ import { areaText, type Draft, draftOf, edited, fieldOf, withEncoding } from './
 import { visible, wholeNumberIn } from './format.ts'
 import { Choice, Field } from './parts.tsx'
 import { typeTitles } from './schema-dialog.tsx'
+import { useShownTopic } from './shown-topic.ts'
 
 type Part = 'key' | 'value'
 type Start = Partial<Message> & { readonly topic: string }
@@ -37,21 +38,31 @@ function titleOf({ decoded }: Start, part: Part): string | undefined {
 export function SendDialog({ start }: { start: Start }) {
   const [topicText, setTopic] = useState(start.topic)
   const topic = topicText.trim()
+  const { target, changed } = useShownTopic(topic)
   const key = usePart(start, 'key', topic)
   const value = usePart(start, 'value', topic)
   const [typedPartition, setPartition] = useState<string>()
   // In the old partition, a message with another key would break that key's order.
   const partition = typedPartition ?? (topic === start.topic && !key.isEdited ? String(start.partition ?? '') : '')
   const [headers, setHeaders] = useState(
-    (start.headers ?? []).map((each) => ({ name: each.key, draft: draftOf(each.value, each.valueBase64) })),
+    (start.headers ?? []).map((each) => ({
+      name: each.key,
+      isAdded: false,
+      draft: draftOf(each.value, each.valueBase64),
+    })),
   )
   const send = async (change: Change) => {
+    const unnamed = headers.filter(({ name, isAdded }) => isAdded && name.trim() === '')
+    const withValue = unnamed.find(({ draft }) => draft.text !== '')
+    if (withValue !== undefined) throw new Error(`Header ${headers.indexOf(withValue) + 1} needs a name`)
     const sent = await change('produce', {
-      topic,
+      ...(await target()),
       partition: wholeNumberIn('Partition', partition),
       ...key.input(),
       ...value.input(),
-      headers: headers.map(({ name, draft }) => ({ key: name, ...fieldOf('value', draft) })),
+      headers: headers
+        .filter((each) => !unnamed.includes(each))
+        .map(({ name, draft }) => ({ key: name, ...fieldOf('value', draft) })),
     })
     return `Sent to ${topic}, partition ${sent.partition}, offset ${sent.offset}`
   }
@@ -60,11 +71,10 @@ export function SendDialog({ start }: { start: Start }) {
       title="Send a message"
       verb="Send"
       isWide
-      hasDraft
       isDisabled={key.isLooking || value.isLooking}
-      changed={false}
+      changed={changed}
       buttons={
-        <button type="button" onClick={() => setHeaders([...headers, { name: '', draft: draftOf('') }])}>
+        <button type="button" onClick={() => setHeaders([...headers, { name: '', isAdded: true, draft: draftOf('') }])}>
           Add header
         </button>
       }
@@ -112,7 +122,13 @@ export function SendDialog({ start }: { start: Start }) {
 /** The controls of the key or the value, and its part of the input of `produce`. */
 function usePart(start: Start, part: Part, topic: string) {
   const [first] = useState(() => partDraftOf(start, part))
-  const [typed, setDraft] = useState(first)
+  const [stored, setDraft] = useState(first)
+  // A decoded part that is sent elsewhere takes the schema of that topic, if there is one.
+  const isMoved = topic !== start.topic && first.schema !== undefined && !stored.isChosen && !stored.isNull
+  const ofTopic = usePolled('schemaExample', { part, schema: `${topic}-${part}` }, { isDue: isMoved, isOnce: true })
+  const otherId = isMoved ? ofTopic.data?.found?.id : undefined
+  const hasOtherSchema = otherId !== undefined && String(otherId) !== first.schema
+  const typed = hasOtherSchema ? { ...stored, schema: `${topic}-${part}`, original: undefined } : stored
   const label = part === 'key' ? 'Key' : 'Value'
   const { schema = `${topic}-${part}`, messageName, original } = typed
   const isNew = start.offset === undefined
@@ -134,6 +150,7 @@ function usePart(start: Start, part: Part, topic: string) {
   const usesSchema = draft.encoding === 'schema' && !draft.isNull
 
   const input = (): object => {
+    if (isMoved && ofTopic.error !== undefined) throw new Error(ofTopic.error)
     if (!usesSchema || original) return fieldOf(part, (usesSchema && original) || draft)
     // A guess could encode the text as another Protobuf message.
     if (record && found === undefined) throw new Error(error)
@@ -142,7 +159,12 @@ function usePart(start: Start, part: Part, topic: string) {
     return { [part]: draft.text, [`${part}Schema`]: name, [`${part}Message`]: messageName ?? found?.messageName }
   }
   const edit = (changes: Partial<Draft>) => setDraft({ ...draft, ...changes, isChosen: true, original: undefined })
-  const onChange = (next: Draft) => setDraft(followsTopic && !next.isChosen ? { ...next, encoding: 'text' } : next)
+  const onChange = (next: Draft) => {
+    if (next.isChosen) return setDraft(next)
+    // An empty key would send all such messages to one partition.
+    const isNull = next.isNull || (part === 'key' && next.text === '')
+    setDraft({ ...next, isNull, encoding: stored.encoding, ...(first.schema && { schema: first.schema }) })
+  }
   const header = `__${part}_schema_id`
   const names = found?.messageNames ?? []
   const fields = (
@@ -204,7 +226,7 @@ function usePart(start: Start, part: Part, topic: string) {
   )
   const isEdited =
     original === undefined ? first.original !== undefined || usesSchema || !isSameBytes(draft, first) : draft.isNull
-  return { fields, input, isEdited, isLooking: isDue && !isCurrent }
+  return { fields, input, isEdited, isLooking: (isDue && !isCurrent) || (isMoved && !ofTopic.isCurrent) }
 }
 
 function isSameBytes(draft: Draft, first: Draft): boolean {

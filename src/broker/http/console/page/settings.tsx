@@ -5,6 +5,7 @@ import { call, usePolled } from './calls.ts'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { inUnits, sentences, visible } from './format.ts'
 import { Badge, Check, Field, Loaded, Problem } from './parts.tsx'
+import { useShownTopic } from './shown-topic.ts'
 import { Table } from './table.tsx'
 
 /** In the order of precedence. */
@@ -104,6 +105,7 @@ function EditSetting({ topic, entry: { key, value, source, documentation, synony
   const [isInherited, setInherited] = useState(false)
   // The console writes numbers with commas.
   const next = isInherited ? null : /^-?\d+$/.test(value ?? '') ? ungrouped(text.trim()) : text.trim()
+  const { target, changed } = useShownTopic(topic)
   const now = usePolled('settings', { topic }).data?.find((entry) => entry.key === key)
   const [warned, setWarned] = useState<{ next: string | null; warnings: readonly string[] }>()
   const warnings = warned?.next === next ? warned.warnings : []
@@ -111,7 +113,7 @@ function EditSetting({ topic, entry: { key, value, source, documentation, synony
   // The broker's setting may have another name and unit, as log.retention.hours has.
   const inherited = synonyms.find((each) => each.source !== 'topic')
   const save = async (change: Change) => {
-    const setting = { topic, key, value: next }
+    const setting = { ...(await target()), key, value: next }
     if (warnings.length === 0) {
       const found = await call('previewAlterTopic', setting).catch((error: Error) => [
         `Could not check which partitions this would stop: ${error.message}`,
@@ -129,7 +131,7 @@ function EditSetting({ topic, entry: { key, value, source, documentation, synony
       isDestructive={warnings.length > 0}
       isDisabled={!isChanged}
       onConfirm={save}
-      changed={now && now.value !== value && `${key} is ${visible(now.value ?? '') || 'empty'} now.`}
+      changed={changed || (now && now.value !== value && `${key} is ${visible(now.value ?? '') || 'empty'} now.`)}
     >
       <p class="muted">{documentation}</p>
       {!isInherited && <Field label={key} value={text} onChange={setText} />}

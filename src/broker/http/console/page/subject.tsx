@@ -4,7 +4,7 @@ import { link, type Params, replaceAddress } from './address.ts'
 import { Bytes } from './bytes.tsx'
 import { type Answers, usePolled } from './calls.ts'
 import { counted, visible } from './format.ts'
-import { Badge, Facts, Heading, Prose } from './parts.tsx'
+import { Badge, Empty, Facts, Heading, Prose } from './parts.tsx'
 import { typeTitles } from './schema-dialog.tsx'
 import { SchemaDiff } from './schema-diff.tsx'
 import { SubjectActions, VersionActions } from './subject-actions.tsx'
@@ -36,10 +36,10 @@ export function SubjectScreen({ params: given }: { params: Params }) {
       <SchemasLoaded from={polled}>
         {({ found }) =>
           found === null ? (
-            <p class="card empty">
+            <Empty>
               The topic _schemas has no such {version ? 'version' : subject ? 'subject' : 'schema'}. It may have been
               deleted permanently. <a href={link('schemas')}>All subjects</a>
-            </p>
+            </Empty>
           ) : (
             <SubjectView found={found} params={params} />
           )

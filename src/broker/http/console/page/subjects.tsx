@@ -4,9 +4,9 @@ import { suggested } from '../../../../foundation/base/suggested-command/index.t
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Polled, usePolled } from './calls.ts'
 import { Action } from './dialogs.tsx'
-import { numberText, sentences, visible } from './format.ts'
+import { numberText, visible } from './format.ts'
 import { Abilities } from './login.tsx'
-import { Badge, Check, Field, Heading, Loaded, Problem, Prose } from './parts.tsx'
+import { Badge, Check, Field, Heading, Loaded, Prose } from './parts.tsx'
 import { SchemaDialog, typeTitles } from './schema-dialog.tsx'
 import { PagedTable, pagedQuery } from './table.tsx'
 import { TopicHeading } from './topic-heading.tsx'
@@ -111,7 +111,7 @@ function NoSubjects({ topic, hasRegistry }: { topic: string | undefined; hasRegi
 }
 
 /** Like `Loaded`. The node reads a large `_schemas` in steps, so this asks again at once until it is done. */
-export function SchemasLoaded<T extends { readonly isLoading: boolean; readonly problem: string | null }>({
+export function SchemasLoaded<T extends { readonly isLoading: boolean }>({
   from,
   children,
 }: {
@@ -123,12 +123,7 @@ export function SchemasLoaded<T extends { readonly isLoading: boolean; readonly 
   }, [from.data])
   return (
     <Loaded from={from}>
-      {(data) => (
-        <>
-          <Problem text={data.problem && sentences(data.problem, 'Schemas may be missing or out of date.')} />
-          {data.isLoading ? <p class="empty">Reading the topic _schemas…</p> : children(data)}
-        </>
-      )}
+      {(data) => (data.isLoading ? <p class="empty">Reading the topic _schemas…</p> : children(data))}
     </Loaded>
   )
 }

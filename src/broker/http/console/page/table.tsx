@@ -1,9 +1,10 @@
-import type { ComponentChildren } from 'preact'
+import { type ComponentChildren, Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import { type SortValue, sortedBy } from '../api/order.ts'
 import type { Page } from '../api/paging.ts'
 import type { Params } from './address.ts'
 import { numberText, visible } from './format.ts'
+import { Empty } from './parts.tsx'
 
 interface Drawn<Row> {
   readonly title: string
@@ -34,8 +35,10 @@ interface Order {
 interface Common<Row> {
   readonly label: string
   readonly empty?: ComponentChildren
-  /** Rows may be missing, so `empty` would claim too much. */
+  /** As for `Empty`. */
   readonly isPartial?: boolean
+  /** Names the rows that are missing below this one. It is shown while the rows have their given order. */
+  readonly gapAfter?: (row: NoInfer<Row>) => string | undefined
   /** Keeps the focus on its row when rows move. */
   readonly keyOf?: (row: NoInfer<Row>) => string
 }
@@ -116,8 +119,18 @@ interface GridProps<Row> extends Common<Row> {
   onOrder(order: Order): void
 }
 
-function Grid<Row>({ label, rows, columns, empty = 'None', isPartial, keyOf, order, onOrder }: GridProps<Row>) {
-  if (rows.length === 0) return <div class="card empty">{isPartial ? 'None was found so far.' : empty}</div>
+function Grid<Row>({
+  label,
+  rows,
+  columns,
+  empty = 'None',
+  isPartial,
+  keyOf,
+  gapAfter,
+  order,
+  onOrder,
+}: GridProps<Row>) {
+  if (rows.length === 0) return <Empty isPartial={isPartial}>{empty}</Empty>
   const direction = order.isDescending ? 'descending' : 'ascending'
   const sortBy = (column: number) =>
     onOrder({
@@ -146,13 +159,22 @@ function Grid<Row>({ label, rows, columns, empty = 'None', isPartial, keyOf, ord
         </thead>
         <tbody>
           {rows.map((row, index) => (
-            <tr key={keyOf?.(row) ?? index}>
-              {columns.map((column, position) => (
-                <td key={position} class={column.class}>
-                  {contentOf(column, row)}
-                </td>
-              ))}
-            </tr>
+            <Fragment key={keyOf?.(row) ?? index}>
+              <tr>
+                {columns.map((column, position) => (
+                  <td key={position} class={column.class}>
+                    {contentOf(column, row)}
+                  </td>
+                ))}
+              </tr>
+              {order.column < 0 && gapAfter?.(row) && (
+                <tr>
+                  <td colSpan={columns.length} class="wrap warn">
+                    {gapAfter(row)}
+                  </td>
+                </tr>
+              )}
+            </Fragment>
           ))}
         </tbody>
       </table>

@@ -2,9 +2,10 @@ import type { ComponentChildren } from 'preact'
 import { useRef } from 'preact/hooks'
 import { link } from './address.ts'
 import { type Answers, type Polled, usePolled } from './calls.ts'
-import { Action, type Change, Confirm } from './dialogs.tsx'
+import { Action, type Change, Confirm, Dialog } from './dialogs.tsx'
 import { counted, sizeText } from './format.ts'
 import { Heading, Tabs } from './parts.tsx'
+import { useShownTopic } from './shown-topic.ts'
 
 const tabs = {
   messages: 'Messages',
@@ -52,15 +53,9 @@ export function messageCountOf({ firstOffset, endOffset }: Answers['topic']['par
   return firstOffset === null || endOffset === null ? null : Math.max(0, endOffset - firstOffset)
 }
 
-/** The news that the topic is no longer the one that was shown. */
-export function replacementText(topic: string, shown: Answers['topic'] | undefined, now: Polled<Answers['topic']>) {
-  if (shown === undefined) return false
-  if (now.error?.startsWith('There is no topic')) return `${topic} was deleted.`
-  return now.data !== undefined && now.data.topicId !== shown.topicId && `${topic} was deleted and created again.`
-}
-
 /** The first answer about a topic, which a dialog shows and acts on. `fate` is that of the messages that come later. */
 function useLoss(topic: string, fate: string) {
+  const identity = useShownTopic(topic)
   const now = usePolled('topic', { topic })
   const first = useRef<Polled<Answers['topic']>>(undefined)
   if (now.isCurrent) first.current ??= now
@@ -71,10 +66,10 @@ function useLoss(topic: string, fate: string) {
   const { messages, bytes } = totalsOf(shown?.partitions ?? [])
   const isLoading = first.current === undefined
   return {
+    ...identity,
     shown,
     isLoading,
-    changed:
-      replacementText(topic, shown, now) || (added > 0 && `${topic} got ${counted(added, 'more message')}. ${fate}`),
+    changed: identity.changed || (added > 0 && `${topic} got ${counted(added, 'more message')}. ${fate}`),
     text: isLoading ? (
       <p class="muted">Counting the messages…</p>
     ) : (
@@ -88,12 +83,22 @@ function useLoss(topic: string, fate: string) {
 }
 
 function EmptyTopic({ topic }: { topic: string }) {
-  const { shown, isLoading, changed, text } = useLoss(topic, 'New messages stay.')
+  const { shown, target, isLoading, isOnlyCompacted, changed, text } = useLoss(topic, 'New messages stay.')
   const empty = async (change: Change) => {
     const isCounted = shown?.partitions.every(({ endOffset }) => endOffset !== null)
     const ends = isCounted ? shown?.partitions.map(({ partition, endOffset }) => ({ partition, endOffset })) : undefined
-    const { offsets } = await change('emptyTopic', { topic, topicId: shown?.topicId, ends })
+    const { offsets } = await change('emptyTopic', { ...(await target()), ends })
     return `Deleted ${counted(offsets, 'message')} of ${topic}`
+  }
+  if (isOnlyCompacted) {
+    return (
+      <Dialog title="Empty the topic?" isSmall>
+        <p class="notice warn">
+          <b>{topic}</b> is compacted, so it cannot be emptied. First add <code>delete</code> to its{' '}
+          <code>cleanup.policy</code> under Settings, or delete the topic.
+        </p>
+      </Dialog>
+    )
   }
   return (
     <Confirm
@@ -115,9 +120,9 @@ function EmptyTopic({ topic }: { topic: string }) {
 }
 
 function DeleteTopic({ topic }: { topic: string }) {
-  const { shown, isLoading, changed, text } = useLoss(topic, 'New messages are deleted with it.')
+  const { target, isLoading, changed, text } = useLoss(topic, 'New messages are deleted with it.')
   const remove = async (change: Change) => {
-    await change('deleteTopic', { topic, topicId: shown?.topicId })
+    await change('deleteTopic', await target())
     return { note: `Deleted ${topic}`, address: link('topics') }
   }
   return (

@@ -7,8 +7,9 @@ import { Action, type Change, Confirm } from './dialogs.tsx'
 import { counted, numberText, sizeText } from './format.ts'
 import { Badge, Facts, Field, Loaded } from './parts.tsx'
 import { Settings } from './settings.tsx'
+import { useShownTopic } from './shown-topic.ts'
 import { type Column, Table } from './table.tsx'
-import { messageCountOf, replacementText, TopicHeading, totalsOf } from './topic-heading.tsx'
+import { messageCountOf, TopicHeading, totalsOf } from './topic-heading.tsx'
 
 type Partition = Answers['topic']['partitions'][number]
 
@@ -137,12 +138,13 @@ function replicaBadges({ replicas, isr, adding }: Partition) {
 function AddPartitions({ topic, shown }: { topic: string; shown: Answers['topic'] }) {
   const count = shown.partitions.length
   const [text, setText] = useState(String(count + 1))
+  const { target, changed } = useShownTopic(topic, shown.topicId)
   const now = usePolled('topic', { topic })
   const countNow = now.data?.partitions.length ?? count
   const partitions = parseWholeNumber(text) ?? 0
   const isMore = partitions > count
   const add = async (change: Change) => {
-    await change('addPartitions', { topic, topicId: shown.topicId, partitions })
+    await change('addPartitions', { ...(await target()), partitions })
     return `${topic} has ${counted(partitions, 'partition')}`
   }
   return (
@@ -151,10 +153,7 @@ function AddPartitions({ topic, shown }: { topic: string; shown: Answers['topic'
       verb={isMore ? `Add ${counted(partitions - count, 'partition')}` : `Enter more than ${numberText(count)}`}
       isDisabled={!isMore}
       onConfirm={add}
-      changed={
-        replacementText(topic, shown, now) ||
-        (countNow !== count && `${topic} has ${counted(countNow, 'partition')} now.`)
-      }
+      changed={changed || (countNow !== count && `${topic} has ${counted(countNow, 'partition')} now.`)}
     >
       <p>
         <b>{topic}</b> has {counted(count, 'partition')}.

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Answers, usePolled } from './calls.ts'
+import { currentOf } from './certainty.ts'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { inUnits, numberText, rateText, sizeText, wholeNumberIn } from './format.ts'
 import { Badge, Check, Field, Heading, Loaded } from './parts.tsx'
@@ -14,7 +15,7 @@ export function TopicsScreen({ params }: { params: Params }) {
   const topics = usePolled('topics', query)
   const isDue = topics.data !== undefined && !usageOrders.includes(params.sort ?? '')
   const measured = usePolled('topicUsage', query, { isDue })
-  const usage = new Map((topics.data?.usage ?? measured.data)?.map((each) => [each.name, each]))
+  const usage = new Map((topics.data?.usage ?? currentOf(measured))?.map((each) => [each.name, each]))
   const change = (changes: Params) => replaceAddress('topics', { ...params, page: '', ...changes })
   return (
     <>

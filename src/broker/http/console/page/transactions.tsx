@@ -1,6 +1,6 @@
 import { usePolled } from './calls.ts'
-import { briefList, durationText, sentences, visible } from './format.ts'
-import { Badge, Heading, Loaded, Problem, Prose } from './parts.tsx'
+import { briefList, durationText, visible } from './format.ts'
+import { Badge, Heading, Loaded, Prose } from './parts.tsx'
 import { Table } from './table.tsx'
 
 export function TransactionsScreen() {
@@ -9,15 +9,13 @@ export function TransactionsScreen() {
     <>
       <Heading title="Open transactions" />
       <Loaded from={polled}>
-        {({ rows, problems }) => (
+        {({ rows }) => (
           <>
-            <Problem text={sentences(...problems)} />
             <Table
               label="Transactions"
               rows={rows.toSorted((left, right) => (right.ageMs ?? 0) - (left.ageMs ?? 0))}
               keyOf={({ transactionalId }) => transactionalId}
               empty="No transaction is open."
-              isPartial={problems.length > 0}
               columns={[
                 {
                   title: 'Transactional id',

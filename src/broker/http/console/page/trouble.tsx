@@ -1,7 +1,7 @@
 import type { Cause } from '../../../../client/engine/index.ts'
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
-import { briefList, counted, numberText } from './format.ts'
+import { briefList, counted, numberText, withLocalTimes } from './format.ts'
 import { Prose } from './parts.tsx'
 import { Table } from './table.tsx'
 
@@ -15,7 +15,7 @@ export function Trouble({ causes, quorumFault }: { causes: readonly Cause[]; quo
       {sortedBy(causes, rankOf, true).map(({ summary, isCritical, advice, topics }) => (
         // The title stays while the counts change, so an open list stays open.
         <article key={summary.split(':')[0]} class={`card padded stack cause ${isCritical ? 'critical' : ''}`}>
-          <h2>{summary}</h2>
+          <h2>{withLocalTimes(summary)}</h2>
           <InternalShare topics={topics} />
           <ul>
             {advice.map((text) => (

@@ -95,6 +95,17 @@ const dialogs: readonly [screen: string, opener: RegExp, call: keyof typeof chan
     ['overview?topic=orders', /^Delete topic/, 'deleteTopic', typeName('orders')],
   ]
 
+/** A new call that is not listed here must refuse a topic with another id. */
+const callsWithoutTopic: readonly (keyof typeof changes)[] = [
+  'createTopic',
+  'deleteGroup',
+  'pauseQueue',
+  'registerSchema',
+  'setCompatibility',
+  'deleteSchema',
+  'changeAcls',
+]
+
 describeWithPeer('chromium', "the console's dialogs in a browser", () => {
   useBrowser()
   beforeAll(async () => {
@@ -153,6 +164,100 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
       // The next dialog must open on the state that this one has left.
       await page.goto('about:blank')
     }
+  })
+
+  test('no dialog changes a topic that was deleted and created again while it was open', async () => {
+    const topic = 'renewed'
+    const renew = async () => {
+      await callConsole(url, 'deleteTopic', { topic }).catch(() => undefined)
+      await callConsole(url, 'createTopic', { topic })
+      await write(broker, topic, [{ value: 'a' }, { value: 'b' }])
+      await commit(broker, ['renewers'], topic, [1])
+    }
+    await renew()
+    for (const [screen, opener, call, fill] of dialogs.filter(([, , call]) => !callsWithoutTopic.includes(call))) {
+      // A dialog of a job has the test below.
+      if (screen.startsWith('queue')) continue
+      await page.goto(`${url}#/${screen.replace('orders', topic).replace('billing', 'renewers')}`)
+      await page.getByRole('button', { name: opener }).first().click()
+      await (call === 'emptyTopic' || call === 'deleteTopic' ? typeName(topic) : fill)?.()
+      const submit = dialog().locator('[type=submit]:enabled')
+      await submit.waitFor()
+      if (call !== 'resetOffsets') await page.waitForResponse('**/api/topicIdentity')
+      await renew()
+      await submit.click()
+      await shows('so this is another topic', dialog())
+      expect(await callConsole(url, 'topic', { topic }), `${opener}`).toMatchObject({
+        partitions: [{ firstOffset: 0, endOffset: 2 }],
+      })
+      await page.goto('about:blank')
+    }
+  })
+
+  test('Close, Back and Escape ask before they discard what is typed', async () => {
+    await page.goto(`${url}#/users`)
+    await link('ACLs').click()
+    await button('New ACL').click()
+    await field('User').fill('anna')
+    for (const leave of [() => button('Close').click(), () => page.keyboard.press('Escape'), () => page.goBack()]) {
+      await leave()
+      await button('Keep editing').click()
+      expect([await field('User').inputValue(), page.url()]).toEqual(['anna', `${url}#/acls`])
+    }
+    await page.goBack()
+    await button('Discard it').click()
+    await table('Users').waitFor()
+    expect(await dialog().count()).toBe(0)
+  })
+
+  test('Read-only applies to all tabs, also to an open dialog', async () => {
+    await page.goto(`${url}#/messages?topic=notes`)
+    await button('New message').click()
+    const other = await page.context().newPage()
+    await other.goto(url)
+    await other.getByLabel('Read-only').check()
+    await shows('The console is read-only', dialog())
+    expect(await button('Send').isDisabled()).toBe(true)
+    await other.getByLabel('Read-only').uncheck()
+    await other.close()
+    await button('Close').click()
+    await button('New message').waitFor()
+  })
+
+  test('an ACL that would block nobody is refused with its reason, and an Allow that a Deny overrides gets a warning', async () => {
+    await page.goto(`${url}#/acls`)
+    await button('New ACL').click()
+    await choice('Permission').selectOption('deny')
+    await field('Name').fill('secret*')
+    for (const [user, reason] of [
+      ['anna*', 'Users have no patterns'],
+      ['anna, shop', 'A list would apply to none of its names'],
+      ['Group:ops', 'Brokers know no groups of users'],
+      ['ANONYMOUS', 'No ACL applies to a super user'],
+    ] as const) {
+      await field('User').fill(user)
+      await shows(new RegExp(`^(?!.*applies at once).*${reason}`), dialog())
+      expect(await button('Add the ACL').isDisabled()).toBe(true)
+    }
+    await field('User').fill('anna')
+    await button('Add the ACL').click()
+    await shows('User:anna Deny read secret*')
+    await button('New ACL').click()
+    await field('User').fill('anna')
+    await field('Name').fill('secrets')
+    await shows(
+      /^(?!.*applies at once).*this one still blocks it: Deny User:anna read on topics that begin with secret/,
+      dialog(),
+    )
+    await page.goto('about:blank')
+  })
+
+  test('Empty says at once that a compacted topic cannot be emptied', async () => {
+    await callConsole(url, 'createTopic', { topic: 'compacted' })
+    await callConsole(url, 'alterTopic', { topic: 'compacted', key: 'cleanup.policy', value: 'compact' })
+    await page.goto(`${url}#/messages?topic=compacted`)
+    await button('Empty topic').click()
+    await shows('compacted is compacted, so it cannot be emptied', dialog())
   })
 
   test('Discard takes the two jobs that it showed, although five more have failed', async () => {

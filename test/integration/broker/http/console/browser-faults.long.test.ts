@@ -93,7 +93,7 @@ describeWithPeer('chromium', 'the console in a browser while parts fail', () => 
       ['queues', /mailers emails 1 failed/],
       ['queue?group=mailers', /welcome-anna No such mailbox/],
       ['transactions', /No transaction is open/],
-      ['cluster', /Brokers up 2 .* Node 1 Down/],
+      ['cluster', /Brokers up 2 .* Node 1 \S+ Down/],
       ['clients', /The brokers and their consoles – 2, 3/],
     ] as const) {
       await page.goto(`http://localhost:${ports[1]}/#/${screen}`)

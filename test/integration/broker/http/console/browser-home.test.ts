@@ -142,7 +142,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await shows(/is healthy .* Brokers up 1 of 1 .* Node 1 \S+ Up/)
     await page.route(`**/api/${name}`, (route) => route.abort())
     onTestFinished(() => page.unrouteAll())
-    await shows(/health is not known .* Brokers up – of 1 .* Node 1 Unknown/)
+    await shows(/health is not known .* Brokers up – of 1 .* Node 1 \S+ Unknown/)
   })
 
   test.each(['queues', 'groups', 'transactions'] as const)(
@@ -161,7 +161,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await page.route('**/api/home', (route) => route.fulfill({ json: { ...answer, isBroker: false, isReady: false } }))
     onTestFinished(() => page.unrouteAll())
     await page.goto(url)
-    await shows(/Node 1 is not ready .*Brokers up – of 1 .* Node 1 Unknown/)
+    await shows(/Node 1 is not ready .*Brokers up – of 1 .* Node 1 \S+ Unknown/)
   })
 
   test('markup in a cause, a warning and a problem stays text, and a problem shows beside the queues', async () => {
@@ -313,7 +313,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await shows(/Node 3 is down .*Brokers up 2 of 3/)
     // No controller is left to fence this node, so the metadata goes on calling it up.
     await cluster.node(2).kill()
-    await shows(/Node 1 \S+ Up .* Node 2 \S+ Down .* Node 3 Down/, table('Nodes'))
+    await shows(/Node 1 \S+ Up .* Node 2 \S+ Down .* Node 3 \S+ Down/, table('Nodes'))
     await shows(/majority .* Node 2 cannot be reached .* Node 3 is down .* Brokers up 1 of 3/)
     await inspect('home-no-majority')
   })

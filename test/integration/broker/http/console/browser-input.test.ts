@@ -159,6 +159,7 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await choice('Value as').selectOption('text')
     await shows('These bytes are not UTF-8', dialog())
     expect(await choice('Value as').inputValue()).toBe('base64')
+    await page.goto('about:blank')
 
     await callConsole(url, 'registerSchema', { subject: 'typed-value', type: 'AVRO', text: avroRecord('a').schema })
     await page.goto(`${url}#/messages?topic=keys`)
@@ -168,6 +169,42 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await button('Send').click()
     await shows('Sent to typed')
     expect((await broker.records('typed'))[0]?.valueDecoded).toEqual({ a: 1 })
+  })
+
+  test('"Send again" to a topic with another schema takes that schema, and an erased key and a blank header are not sent', async () => {
+    for (const [topic, fields] of Object.entries({ first: 'a', second: 'b' })) {
+      await create(topic)
+      await callConsole(url, 'registerSchema', {
+        subject: `${topic}-value`,
+        type: 'AVRO',
+        text: avroRecord(fields).schema,
+      })
+    }
+    await callConsole(url, 'produce', { topic: 'first', value: '{"a": 1}', valueSchema: 'first-value' })
+    await page.goto(`${url}#/message?topic=first&partition=0&offset=0`)
+    await button('Send again').click()
+    await field('Topic').fill('second')
+    await button('Send').click()
+    await shows('The value cannot be written with schema', dialog())
+    await field('Value').fill('{"b": 2}')
+    for (const text of ['typed', '']) await field('Key').fill(text)
+    await button('Add header').click()
+    await button('Send').click()
+    await shows('Sent to second')
+    const { records } = await callConsole(url, 'messages', { topic: 'second' })
+    expect(records).toMatchObject([{ key: null, headerCount: 0, decoded: { value: { json: '{"b":2}' } } }])
+  })
+
+  test('the preview of a .proto file shows only the lines that were added to it', async () => {
+    const proto = (more: string) => `syntax="proto3";\n\n// An order\nmessage Order\n{\n\tstring id=1;\n${more}}\n`
+    await callConsole(url, 'registerSchema', { subject: 'proto', type: 'PROTOBUF', text: proto('') })
+    await page.goto(`${url}#/schema?subject=proto`)
+    await button('New version').click()
+    await field('Schema').fill(proto('\tint32 a=2;\n\tint32 b=3;\n'))
+    await button('Preview').click()
+    await shows('The schema is valid', dialog())
+    expect(await dialog().locator('ins, del').allTextContents()).toEqual(['+   int32 a = 2;\n', '+   int32 b = 3;\n'])
+    await page.goto('about:blank')
   })
 
   test('an ACL is read as the command line reads it, a stray blank shows, and a filter finds a prefix', async () => {
@@ -226,6 +263,7 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await button('Reset offsets').click()
     await previewReset('1')
     await shows('mixed-0 0 1 9 finished jobs run again. 1 unfinished job is skipped', dialog())
+    await page.goto('about:blank')
   })
 
   test('a found job has its whole id and the actions of its list, also beyond the list and without a worker', async () => {

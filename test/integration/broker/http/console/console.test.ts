@@ -192,7 +192,7 @@ test.each([
   ['createTopic', { topic: '<b>' }, 'INVALID_TOPIC_EXCEPTION'],
   ['createTopic', { topic: 'vast', partitions: 2 ** 31 - 1 }, '409 '],
   ['produce', { topic: 'large', partition: 7 }, '400 Partition 7: large has'],
-  ['group', { group: 'nobody' }, 'There is no group nobody'],
+  ['group', { group: 'nobody' }, '404 There is no group nobody'],
 ] as const)('%s explains bad input (%#)', async (name, input, message) => {
   await expect(callConsole(url, name, input)).rejects.toThrow(message)
 })

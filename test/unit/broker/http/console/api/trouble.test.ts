@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest'
-import { diskCauses, metadataCauses, probedCauses } from '../../../../../../src/broker/http/console/api/trouble.ts'
+import {
+  diskCauses,
+  metadataCauses,
+  probedCauses,
+  remarksOf,
+} from '../../../../../../src/broker/http/console/api/trouble.ts'
 import { imageOfTopics, settledReplicas } from '../../../../../support/fakes/partition-image.ts'
 
 /** Brokers 1 to 3. Each topic has `count` equal partitions, which are healthy unless `partition` says otherwise. */
@@ -82,10 +87,10 @@ test('the console groups unreadable partitions by their error, and names a silen
     overloadedLeader: { id: 1, leads: 6, partitions: 6 },
     partitions: { failed },
   }
+  expect(remarksOf(description as never)).toMatchObject([{ summary: 'Node 1 leads all 6 replicated partitions' }])
   expect(probedCauses(description as never, imageOf({ 3: down }, { 'a-b': [2, {}] }))).toMatchObject([
     { summary: 'Node 7 is down: the metadata quorum lacks a voter' },
     { summary: 'Node 2 has no vote, because its data directory was replaced' },
-    { summary: 'Node 1 leads all 6 replicated partitions', isCritical: false },
     {
       summary: 'A disk or a log has failed on node 1: 2 partitions cannot be read',
       topics: [{ name: 'a-b', partitions: [0, 1] }],
