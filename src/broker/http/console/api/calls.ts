@@ -7,7 +7,8 @@ import { home } from './home.ts'
 import { findJob } from './job-search.ts'
 import { download, message } from './message.ts'
 import { messages, produce } from './messages.ts'
-import { changeJob, discardJobs, pauseQueue, queue, queues, retryJobs } from './queues.ts'
+import { clearQueue, previewClear } from './queue-clearing.ts'
+import { cancelJobById, changeJob, discardJobs, pauseQueue, queue, queues, retryJobs } from './queues.ts'
 import { reassignments } from './reassignments.ts'
 import { deleteSchema, previewSchema, registerSchema, setCompatibility } from './schema-changes.ts'
 import { subject, subjects } from './schemas.ts'
@@ -43,6 +44,7 @@ export const questions = {
   queues,
   queue,
   findJob,
+  previewClear,
   subjects,
   subject,
   schemaExample,
@@ -65,7 +67,9 @@ export const changes = {
   retryJobs,
   discardJobs,
   changeJob,
+  cancelJobById,
   pauseQueue,
+  clearQueue,
   // It changes nothing, but a read-only console has no reason to check passwords.
   previewSchema,
   registerSchema,

@@ -265,7 +265,7 @@ interface ResetPreview {
 }
 
 /** Covers every partition of the topics, also one in which the group has not committed yet. */
-export function previewReset(input: Input, { withClient }: CallContext): Promise<ResetPreview> {
+export function previewReset(input: Input, { withClient, platform }: CallContext): Promise<ResetPreview> {
   const groupId = input.text('group')
   const to = parseFroms('Position', input.text('to'), Date.now())
   return withClient(async (cluster) => {
@@ -282,7 +282,10 @@ export function previewReset(input: Input, { withClient }: CallContext): Promise
       to,
       resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag })),
     )
-    return { resets: type === 'share' ? await withJobEffects(cluster, groupId, resets, offsets) : resets, warning }
+    return {
+      resets: type === 'share' ? await withJobEffects(cluster, platform, groupId, resets, offsets) : resets,
+      warning,
+    }
   })
 }
 

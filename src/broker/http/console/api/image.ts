@@ -28,11 +28,16 @@ export function topicNamed(node: NodeView, name: string): TopicImage {
  * Throws if the topic has another id than the one that the page has shown. A call without `topicId` means any. A change calls
  * this last before it acts, so the metadata is asked for anew. Returns the id.
  */
-export async function requireSameTopic(cluster: Cluster, input: Input): Promise<string> {
-  cluster.expireTopic(input.text('topic'), -1)
-  const { name, topicId } = await cluster.topic(input.text('topic'))
+export async function requireSameTopic(cluster: Cluster, input: Input, name = input.text('topic')): Promise<string> {
+  cluster.expireTopic(name, -1)
+  const { topicId } = await cluster.topic(name)
   if (topicId === input.text('topicId', topicId)) return topicId
   throw new UsageError(`The topic ${name} was deleted and created again meanwhile, so this is another topic`)
+}
+
+/** Empty if there is no such topic, so that a later one is not taken for it. */
+export function topicIdOf(node: NodeView, name: string): string {
+  return imageOf(node).topics.byName(name)?.topicId ?? ''
 }
 
 /** The registered brokers by id, also those that are down, each with its address in the listener that the console uses. */

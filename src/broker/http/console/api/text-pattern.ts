@@ -6,6 +6,8 @@ import { hasFields } from './json-fields.ts'
 
 /** A regular expression has a maximum size. */
 const maxCharacters = 200
+/** Each escape costs a call on the broker's event loop. No column shows a part of a longer value. */
+const maxUnescapedLength = 1024 * 1024
 const escaped: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }
 const punctuation = /[{}[\],:]/
 
@@ -34,7 +36,7 @@ export function textPattern(text: string): RegExp {
  * strings as a column shows that. Both lose their `\u` codes, as a searched text does.
  */
 export function searchedForms(stored: string): string[] {
-  if (!stored.includes('\\')) return [stored]
+  if (stored.length > maxUnescapedLength || !stored.includes('\\')) return [stored]
   const content = stored.replace(/\\(["\\/bfnrt])/g, (_all, letter: string) => escaped[letter] ?? letter)
   return [...new Set([stored, withoutCodes(stored), withoutCodes(content)])]
 }

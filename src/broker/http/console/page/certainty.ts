@@ -16,6 +16,9 @@ interface Certainty {
   readonly isComplete: boolean
 }
 
+/** An answer says in `problems` what it leaves out. If they may be of another kind too, `isWhole` tells. */
+type Remarked = { readonly problems?: readonly string[]; readonly isWhole?: boolean } | undefined
+
 export const Certainty = createContext<Certainty>({ isCurrent: false, isComplete: false })
 
 /** Any partition may hold groups, transactions, schemas or jobs, and brokers list those without saying that some are missing. */
@@ -29,7 +32,8 @@ export function certaintyOfNode(polled: Polled<Answers['status']>): Certainty {
 export function useCertainty(polled: Polled<unknown>): Certainty {
   const outer = useContext(Certainty)
   const isCurrent = outer.isCurrent && currentOf(polled) !== undefined
-  return { isCurrent, isComplete: isCurrent && outer.isComplete && polled.isCurrent && problemsOf(polled).length === 0 }
+  const isWhole = (polled.data as Remarked)?.isWhole ?? problemsOf(polled).length === 0
+  return { isCurrent, isComplete: isCurrent && outer.isComplete && polled.isCurrent && isWhole }
 }
 
 /** The last answer, unless the next one has failed or is overdue. */
@@ -37,7 +41,6 @@ export function currentOf<T>({ data, error, isOld }: Polled<T>): T | undefined {
   return error === undefined && !isOld ? data : undefined
 }
 
-/** An answer says in its field `problems` what it leaves out. */
 export function problemsOf({ data }: Polled<unknown>): readonly string[] {
-  return (data as { readonly problems?: readonly string[] } | undefined)?.problems ?? []
+  return (data as Remarked)?.problems ?? []
 }

@@ -61,9 +61,21 @@ function DeleteGroup({ group }: { group: Group }) {
     >
       <p>
         This deletes <b>{visible(groupId)}</b>
-        {topics.length > 0 && ` and its offsets in ${briefList(topics)}`}. A consumer that joins it again starts where
-        its <code>{type === 'share' && 'share.'}auto.offset.reset</code> says.
+        {topics.length > 0 && ` and its offsets in ${briefList(topics)}`}.{' '}
+        {type !== 'share' && (
+          <>
+            A consumer that joins it again starts where its <code>auto.offset.reset</code> says.
+          </>
+        )}
       </p>
+      {type === 'share' && (
+        <p class="notice warn">
+          The group forgets which jobs are finished. Its next worker must be given <code>from</code>: with{' '}
+          <code>'earliest'</code>, all finished jobs run again, and with <code>'latest'</code>, the waiting ones never
+          run. To remove a backlog, use Clear on{' '}
+          <a href={link('queue', { group: groupId, tab: 'waiting' })}>the queue's page</a> instead.
+        </p>
+      )}
       {members.length > 0 && (
         <p class="notice warn">The group has {counted(members.length, 'member')}. Stop its consumers first.</p>
       )}

@@ -7,6 +7,7 @@ import { Certainty, currentOf, problemsOf } from './certainty.ts'
 import { TrafficCharts } from './chart.tsx'
 import { briefList, durationText, numberText, rateText, sentences, sizeText, visible } from './format.ts'
 import { groupLink, lagCell, StallMark } from './groups.tsx'
+import { countText } from './job-counts.ts'
 import { bytesOf, type NodeState, Nodes, nodeStatesOf } from './nodes.tsx'
 import { Facts, Heading, Loaded, Problem, Prose } from './parts.tsx'
 import { marksOf, QueueName } from './queues.tsx'
@@ -310,7 +311,12 @@ function TroubledQueues() {
                 value: (row) => -marksOf(row).length,
                 cell: (row) => <div class="marks">{marksOf(row)}</div>,
               },
-              { title: 'Waiting', class: 'number', value: ({ counts }) => counts?.waiting },
+              {
+                title: 'Waiting',
+                class: 'number',
+                value: ({ counts }) => counts?.waiting,
+                cell: ({ counts }) => (counts ? countText([counts], 'waiting') : '–'),
+              },
             ]}
           />
         )}

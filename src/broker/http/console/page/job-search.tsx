@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks'
-import { type Params, replaceAddress } from './address.ts'
+import { link, type Params } from './address.ts'
 import { type Answers, usePolled } from './calls.ts'
+import { Action } from './dialogs.tsx'
 import { sentences, timeText, visible } from './format.ts'
-import { FailedActions, JobError, OpenActions } from './job-dialogs.tsx'
+import { CancelById, FailedActions, JobError, OpenActions } from './job-dialogs.tsx'
 import { Badge, Field, Form, Loaded, Problem, Prose } from './parts.tsx'
 import { Table, Words } from './table.tsx'
 
@@ -10,15 +11,18 @@ type Match = Answers['findJob']['jobs'][number]
 
 const tones = { done: 'good', failed: 'bad', running: 'accent' } as const
 
-/** The id is part of the address, so a link can lead to one job. */
-export function JobSearchForm({ of, id }: { of: Params; id: string }) {
+/** The id is part of the address, so a link can lead to one job, and Back to the list. */
+export function JobSearchForm({ params, id }: { params: Params; id: string }) {
   const [text, setText] = useState(id)
+  const go = (next: string) => {
+    location.hash = link('queue', { ...params, id: next })
+  }
   return (
-    <Form layout="row" onSubmit={() => replaceAddress('queue', { ...of, id: text })}>
+    <Form layout="row" onSubmit={() => go(text)}>
       <Field label="Job id" hint="An id, or a name such as emails-0@8" value={text} onChange={setText} />
       <button type="submit">Find</button>
       {id !== '' && (
-        <button type="button" onClick={() => replaceAddress('queue', of)}>
+        <button type="button" onClick={() => go('')}>
           Show all jobs
         </button>
       )}
@@ -31,9 +35,9 @@ export function FoundJobs({ of, id }: { of: Params; id: string }) {
     'No job with this id or name was found. A job that is done or cancelled is found only if its queue was opened with `track`.'
   return (
     <Loaded from={usePolled('findJob', { ...of, id })}>
-      {({ jobs, holds, problems, causes }) => (
+      {({ jobs, holds, causes }) => (
         <>
-          <Problem text={sentences(...problems, ...causes)} />
+          <Problem text={sentences(...causes)} />
           <Table
             label="Jobs with this id"
             rows={jobs}
@@ -46,7 +50,7 @@ export function FoundJobs({ of, id }: { of: Params; id: string }) {
                 cell: (job) => (
                   <>
                     {visible(job.name ?? job.topic)}
-                    <small class="job-id">{visible((job.open ?? job.failed)?.id ?? '')}</small>
+                    <small class="job-id">{visible(job.id ?? '')}</small>
                     <small class="phone-only">{stateCell(job)}</small>
                   </>
                 ),
@@ -70,9 +74,16 @@ export function FoundJobs({ of, id }: { of: Params; id: string }) {
                 title: 'Actions',
                 class: 'actions',
                 value: () => null,
-                cell: ({ state, open, failed }) =>
+                cell: ({ state, open, failed, ...job }) =>
                   failed ? (
                     <FailedActions jobs={[failed]} />
+                  ) : state === 'waiting' &&
+                    job.attempt !== null &&
+                    job.id !== null &&
+                    !(open && of.group !== undefined) ? (
+                    <Action label="Cancel" name={`Cancel ${visible(job.id)}`} tone="small">
+                      <CancelById topic={job.topic} id={job.id} />
+                    </Action>
                   ) : (
                     open &&
                     (state === 'waiting' || state === 'scheduled') && <OpenActions of={of} job={open} state={state} />

@@ -2,7 +2,7 @@ import type { ClusterDescription } from '../../../../client/engine/index.ts'
 import { link } from './address.ts'
 import type { Answers } from './calls.ts'
 import { sizeText } from './format.ts'
-import { Badge, Meter } from './parts.tsx'
+import { Badge, Meter, Prose } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
 type Directory = Answers['disks']['directories'][number]
@@ -62,7 +62,9 @@ export function Nodes({ states, addresses, directories = [], isBrief }: NodesPro
             <span class={isUp ? 'badge good' : 'badge bad'}>{isUp ? 'Up' : 'Down'}</span>
           )}
           {/* The second sentence is advice for the command line. */}
-          <small>{node?.fault?.split('. ')[0]}</small>
+          <small>
+            <Prose text={node?.fault?.split('. ')[0] ?? ''} />
+          </small>
         </>
       ),
     },

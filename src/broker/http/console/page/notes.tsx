@@ -1,4 +1,5 @@
 import { useEffect } from 'preact/hooks'
+import { Prose } from './parts.tsx'
 import { Signal, useSignal } from './signal.ts'
 
 interface Note {
@@ -29,7 +30,7 @@ export function Notes() {
     <div class="toast part" role="status">
       {shown.map((note) => (
         <p key={note} class={`notice ${note.tone}`}>
-          {note.text}{' '}
+          <Prose text={note.text} />{' '}
           {note !== passing && (
             <button type="button" class="small" onClick={() => remove(note)}>
               Dismiss

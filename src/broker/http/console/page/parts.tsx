@@ -106,12 +106,24 @@ export function Meter({
   )
 }
 
+/** The node shares its advice with the command line. These commands have a button or a screen here. */
+const controls = Object.entries({
+  'rookery queues resume': 'Resume',
+  'rookery queues clear': 'Clear',
+  'rookery groups reset-offsets': 'Reset offsets',
+  'rookery topics list': 'Topics',
+})
+
 /** Our own text, in which backticks enclose commands. */
 export function Prose({ text }: { text: string }) {
   return (
     <>
-      {text.split(/`([^`]+)`/).map((part, index) =>
-        index % 2 === 1 ? (
+      {text.split(/`([^`]+)`/).map((part, index) => {
+        if (index % 2 === 0) return withLocalTimes(part)
+        const [, control] = controls.find(([command]) => part.startsWith(command)) ?? []
+        return control !== undefined ? (
+          <b key={index}>{control}</b>
+        ) : (
           <code key={index} class="command">
             {/* A browser would also break a line at the hyphens of an option. */}
             {part.split(/( )/).map((word, position) =>
@@ -124,10 +136,8 @@ export function Prose({ text }: { text: string }) {
               ),
             )}
           </code>
-        ) : (
-          withLocalTimes(part)
-        ),
-      )}
+        )
+      })}
     </>
   )
 }

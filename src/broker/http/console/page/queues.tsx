@@ -1,9 +1,9 @@
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
 import { type Answers, usePolled } from './calls.ts'
-import { counted, durationText, rateText, sentences, visible } from './format.ts'
+import { counted, durationText, rateText, visible } from './format.ts'
 import { countOf, countText, jobStates, longestRunMs, stateTitles, stuckMs } from './job-counts.ts'
-import { Badge, Heading, Loaded, Problem } from './parts.tsx'
+import { Badge, Heading, Loaded } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
 type QueueRow = Answers['queues']['rows'][number]
@@ -26,15 +26,14 @@ export function QueuesScreen() {
     <>
       <Heading title="Queues" />
       <Loaded from={usePolled('queues')}>
-        {({ rows, problems, uncheckedCount }) => (
+        {({ rows, uncheckedCount }) => (
           <>
-            <Problem text={sentences(...problems)} />
             <Table
               label="Queues"
               rows={sortedBy(rows, (row) => Math.sign(marksOf(row).length), true)}
               keyOf={({ groupId, counts }) => `${counts?.topic} ${groupId}`}
               empty="There is no queue. One appears with its first job or worker."
-              isPartial={problems.length > 0 || uncheckedCount > 0}
+              isPartial={uncheckedCount > 0}
               columns={[
                 {
                   title: 'Queue',

@@ -69,7 +69,8 @@ export function UsersScreen({ params: { filter = '' } }: { params: Params }) {
                 value: ({ principal }) => principal,
                 cell: ({ principal, isSuperUser }) => (
                   <>
-                    {shownName(principal.replace(/^User:/, ''))} {principal === 'User:*' && <Badge>Everyone</Badge>}
+                    <span class="name whole-word">{shownName(principal.replace(/^User:/, ''))}</span>{' '}
+                    {principal === 'User:*' && <Badge>Everyone</Badge>}
                     {isSuperUser && <Badge tone="accent">Super user</Badge>}
                   </>
                 ),
@@ -174,7 +175,7 @@ export function AclsScreen({ params: { filter = '', user = '' } }: { params: Par
                     value: ({ principal }) => principal,
                     cell: ({ principal }) => (
                       <>
-                        <span class="name">{principalText(principal)}</span>{' '}
+                        <span class="name whole-word">{principalText(principal)}</span>{' '}
                         <StrayBlank name={principal.replace(/^User:/, '')} />
                       </>
                     ),

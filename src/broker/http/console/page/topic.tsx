@@ -5,7 +5,7 @@ import { type Answers, usePolled } from './calls.ts'
 import { TrafficCharts } from './chart.tsx'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { counted, numberText, sizeText } from './format.ts'
-import { Badge, Facts, Field, Loaded } from './parts.tsx'
+import { Badge, Facts, Field, Loaded, Prose } from './parts.tsx'
 import { Settings } from './settings.tsx'
 import { useShownTopic } from './shown-topic.ts'
 import { type Column, Table } from './table.tsx'
@@ -97,7 +97,9 @@ function partitionColumns(topic: string, hasRemote: boolean): Column<Partition>[
         ) : (
           <>
             Node {leader}
-            <small>{error}</small>
+            <small>
+              <Prose text={error ?? ''} />
+            </small>
           </>
         ),
     },

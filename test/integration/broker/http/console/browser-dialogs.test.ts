@@ -41,6 +41,14 @@ async function failingQueue(topic: string): Promise<(count: number) => Promise<v
   }
 }
 
+/** The job `last` waits beyond the lists. */
+async function addBacklog(): Promise<void> {
+  await write(broker, 'backlog', Array(1000).fill({ value: 1 }))
+  await using queue = await openQueue({ ...target('backlog'), track: { group: 'clerks', for: '1h' } })
+  await queue.add(1, { id: 'last', delay: 0 })
+  await expect.poll(async () => (await broker.records('backlog')).length, longWait).toBe(1001)
+}
+
 const typeName = (name: string) => () => field('Type the name to confirm').fill(name)
 const preview = async () => {
   await button('Preview').click()
@@ -70,6 +78,8 @@ const dialogs: readonly [screen: string, opener: RegExp, call: keyof typeof chan
     ['queue?group=other&tab=failed', /^Discard \d+ failed/, 'discardJobs'],
     ['queue?group=all&tab=scheduled', /^Run now/, 'changeJob'],
     ['queue?group=all&tab=waiting', /^Cancel/, 'changeJob'],
+    ['queue?group=all&tab=failed', /^Clear the/, 'clearQueue'],
+    ['queue?topic=backlog&id=last', /^Cancel/, 'cancelJobById'],
     ['topicSchemas?topic=orders', /^New schema/, 'registerSchema', schemaOf('a')],
     ['schema?subject=orders-value', /^New version/, 'registerSchema', schemaOf('a b?')],
     [
@@ -100,6 +110,9 @@ const callsWithoutTopic: readonly (keyof typeof changes)[] = [
   'createTopic',
   'deleteGroup',
   'pauseQueue',
+  // A failed job outlasts its topic, and has a fingerprint.
+  'retryJobs',
+  'discardJobs',
   'registerSchema',
   'setCompatibility',
   'deleteSchema',
@@ -111,7 +124,7 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
   beforeAll(async () => {
     broker = await startBroker({
       schemaRegistry: true,
-      topics: ['orders', 'notes'],
+      topics: ['orders', 'notes', 'backlog'],
       config: {
         'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
         'super.users': 'User:ANONYMOUS',
@@ -133,6 +146,7 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
     await (await failingQueue('other'))(1)
     await using queue = await openQueue(target('all'))
     await queue.add('later', { delay: '1d' })
+    await addBacklog()
 
     for (const [screen, opener, call, fill] of dialogs) {
       await page.goto(`${url}#/${screen}`)
@@ -176,7 +190,7 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
     }
     await renew()
     for (const [screen, opener, call, fill] of dialogs.filter(([, , call]) => !callsWithoutTopic.includes(call))) {
-      // A dialog of a job has the test below.
+      // These need jobs, and have the next test.
       if (screen.startsWith('queue')) continue
       await page.goto(`${url}#/${screen.replace('orders', topic).replace('billing', 'renewers')}`)
       await page.getByRole('button', { name: opener }).first().click()
@@ -192,6 +206,31 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
       })
       await page.goto('about:blank')
     }
+  })
+
+  test.each([
+    ['tab=scheduled', /^Cancel/],
+    ['tab=waiting', /^Clear the/],
+    ['tab=scheduled', /^Run now/],
+    ['id=last', /^Cancel/],
+  ])('the dialog of a queue (%s, %s) spares the jobs of a topic that was created again', async (query, opener) => {
+    const renew = async () => {
+      for (const topic of ['backlog.scheduled', 'backlog'])
+        await callConsole(url, 'deleteTopic', { topic }).catch(() => undefined)
+      await callConsole(url, 'createTopic', { topic: 'backlog' })
+      await addBacklog()
+      await using queue = await openQueue(target('backlog'))
+      await queue.add(1, { delay: '1d' })
+    }
+    await renew()
+    await page.goto(`${url}#/queue?topic=backlog&${query}`)
+    const identified = query === 'id=last' && page.waitForResponse('**/api/topicIdentity')
+    await page.getByRole('button', { name: opener }).first().click()
+    await identified
+    await renew()
+    await dialog().locator('[type=submit]').click()
+    await shows('so this is another topic', dialog())
+    await page.goto('about:blank')
   })
 
   test('Close, Back and Escape ask before they discard what is typed', async () => {

@@ -195,6 +195,7 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
     await inspect('new-version')
     await expectNoMarkup()
     await button('Close').click()
+    await button('Discard it').click()
 
     await button('Edit compatibility').click()
     await choice('Level').selectOption('FORWARD')
@@ -259,8 +260,8 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
 
     await button(`Edit: Allow User:${hostile} read on group ${hostile}`).click()
     await field('Host').fill(hostile)
-    await button('Change the ACL').click()
     await shows(`Host ${hostile}: expected an IP address`, dialog())
+    expect(await button('Change the ACL').isDisabled()).toBe(true)
     await field('Host').fill('10.0.0.0/8')
     await choice('Permission').selectOption('deny')
     await shows(/- Allow User:.* \+ Deny User:.*, from 10.0.0.0\/8/, dialog())

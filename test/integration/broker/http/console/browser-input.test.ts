@@ -5,6 +5,7 @@ import { type Broker, startBroker } from '../../../../../src/index.ts'
 import { openQueue, work } from '../../../../../src/queue.ts'
 import { callConsole, commit, withClient, write } from '../../../../support/http/console.ts'
 import {
+  brokenWords,
   button,
   choice,
   desktop,
@@ -219,6 +220,7 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await withClient(broker, (cluster) =>
       createAcls(cluster, [
         { ...acl, resourceName: 'payments' },
+        { ...acl, principal: 'User:invoice_generator', resourceName: 'invoices' },
         { ...acl, resourceName: 'pay', patternType: 'prefixed' },
         { ...acl, principal: 'User:bert ', resourceType: 'group', resourceName: 'audit\u00a0' },
       ]),
@@ -236,6 +238,9 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
       { resourceType: 'group', resourceName: 'billing', patternType: 'literal' },
       { resourceType: 'topic', resourceName: 'bill', patternType: 'prefixed' },
     ])
+    await page.setViewportSize(phone)
+    expect(await brokenWords(/User:\w+/g)).toEqual([])
+    await page.setViewportSize(desktop)
     await field('Filter').fill('payments')
     await button('Delete: Allow User:anna2 read on topic payments').click()
     await shows('Another ACL still has the same effect', dialog())
@@ -281,7 +286,9 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await shows(/No worker has started yet.* Waiting 250 Running 0 Scheduled 1,002/)
     await inspect('queue-without-worker')
     await find(idOf(7))
-    await shows('invoices-0@7 waiting', table('Jobs with this id'))
+    await shows(`invoices-0@7 ${idOf(7)} waiting`, table('Jobs with this id'))
+    await find('invoices.scheduled-0@1001')
+    await shows('invoices.scheduled-0@1001 later-1001 scheduled', table('Jobs with this id'))
     await find('later-1001')
     await button('Cancel invoices.scheduled-0@1001').click()
     await button('Cancel the job').click()

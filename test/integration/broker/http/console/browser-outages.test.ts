@@ -3,6 +3,7 @@ import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { createTopics } from '../../../../../src/client/engine/index.ts'
 import { work } from '../../../../../src/queue.ts'
+import { until } from '../../../../support/condition.ts'
 import { callConsole, commit, withClient, write } from '../../../../support/http/console.ts'
 import { button, longWait, page, shows, useBrowser } from '../../../../support/http/console-page.ts'
 import { ClusterProcesses } from '../../../../support/processes/cluster-processes.ts'
@@ -60,9 +61,8 @@ describeWithPeer('chromium', 'the console in a browser during an outage', () => 
       { bootstrapServers: cluster.bootstrapServers, topic: 'emails', group: 'mailers' },
       () => undefined,
     )
-    await expect
-      .poll(() => callConsole(url, 'queue', { group: 'mailers' }), longWait)
-      .toMatchObject({ topics: [{ waiting: 0 }] })
+    const hasRead = async () => (await callConsole(url, 'queue', { group: 'mailers' })).topics[0]?.waiting === 0
+    await until(hasRead, 'the group reads its topic', longWait.timeout, 100)
   })
   afterAll(() => cluster?.[Symbol.asyncDispose]())
 

@@ -457,7 +457,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await write(broker, 'scans', [{ keyBase64: keyOf('01'), value, headers: { file: 'invoice.pdf' } }])
     await write(broker, 'scans', Array(60).fill({ keyBase64: keyOf('02'), value: 'the thumbnail' }))
     await page.goto(`${url}#/messages?topic=scans&text=the&from=beginning`)
-    await shows(/Searched 50 of 61 offsets, up to \d{4}-.*scan scan the end 4.8 MiB/)
+    await shows(/Searched 50 of 61 offsets, up to about \d{4}-.*scan scan the end 4.8 MiB/)
     expect(new Set(await page.getByRole('cell', { name: '0xff0000' }).allInnerTexts()).size).toBe(2)
     await inspect('search')
     await button('Search further').click()
@@ -561,12 +561,12 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await write(cluster, 'archive', Array(8).fill({ value: 'x'.repeat(900_000) }))
     await withClient(cluster, async (client) => {
       const { leaderId } = (await client.topic('archive')).partitions[0]!
-      const move = { topic: 'archive', partition: 0, from: [leaderId], to: [leaderId === 1 ? 2 : 1] }
+      const move = { topic: 'archive', partition: 0, from: [leaderId], to: [1, 2, 3].filter((id) => id !== leaderId) }
       await (await BatchThrottle.read(client)).apply([move], 1024)
       await alterReassignments(client, [{ ...move, replicas: move.to }])
     })
     await page.goto(`${urls[0]}#/reassignments`)
-    await shows(/Moving partitions 1 .* Throttle 1 KiB\/s .* archive-0 \d \d 6.9 MiB \d+%/)
+    await shows(/Moving partitions 1 .* Throttle 1 KiB\/s .* archive-0 \d \d, \d 6.9 MiB \d+%/)
     await inspect('reassignments')
     await callConsole(urls[0]!, 'deleteTopic', { topic: 'archive' })
     await page.reload()
@@ -585,7 +585,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await link('Topics').click()
     await link('What to do').click()
     await shows(
-      /Node 3 is down: .* Start node 3.* rookery quorum add-voter 3 --replace.* Up .*% .* free .*Node 3 Down.*Leader/,
+      /Node 3 is down: .* Start node 3.* rookery quorum add-voter 3 --replace.* Up .*% .* free .*Node 3 \S+ Down.*Leader/,
     )
     await untilCharted('Messages written', (round) => write(cluster, 'orders', orders(0, 30 + ((round * 7) % 90))))
     await inspect('cluster')
@@ -593,10 +593,10 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await shows(/Offline single \d 1 orders 0, 1, 2 0/)
     await inspect('trouble')
     await link('Home').click()
-    await shows(/^Home Node 3 is down: .* Start node 3.* Brokers up 2 of 3 .* orders .* Node 3 Down/)
+    await shows(/^Home Node 3 is down: .* Start node 3.* Brokers up 2 of 3 .* orders .* Node 3 \S+ Down/)
     await inspect('home-unwell')
     await page.goto(`${urls[0]}#/messages?topic=single`)
-    await shows(/cannot be read now.*6 messages/)
+    await shows(/could not be read are left out.*6 messages/)
 
     await cluster.node(2).kill()
     await link('Topics').click()
@@ -613,11 +613,11 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     cluster.launch(1, { 'http.port': port! })
     await cluster.launch(2).whenServing()
     await page.goto(`http://localhost:${port}/`)
-    await shows(/shows no trouble .* Brokers up 1 of 1 .* Memory of node 1 \d+.* Node 2 Up .* only a controller/)
+    await shows(/shows no trouble .* Brokers up 1 of 1 .* Memory of node 1 \d+.* Node 2 \S+ Up .* only a controller/)
     expect(await page.getByRole('alert').count()).toBe(0)
     await inspect('home-controller')
     await cluster.node(2).kill()
-    await shows(/Node 2 is down Start node 2.* Brokers up 0 of 1 .* Node 2 Down/)
+    await shows(/Node 2 is down Start node 2.* Brokers up 0 of 1 .* Node 2 \S+ Down/)
     await page.goto(url)
   })
 

@@ -46,7 +46,7 @@ const topicPlan = fc.record({
 
 /** Returns the records that are left, by offset. Markers and deletions leave gaps. */
 async function fill(topic: string, seed: number): Promise<Written[]> {
-  const { partitionCount, deletedCounts, runs } = (await fc.sample(topicPlan, { seed, numRuns: 1, unbiased: true }))[0]!
+  const { partitionCount, deletedCounts, runs } = (await fc.sample(topicPlan, { seed, numRuns: 1 }))[0]!
   await callConsole(url, 'createTopic', { topic, partitions: partitionCount })
   const producer = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING }).producer({
     transactionalId: topic,

@@ -1,0 +1,39 @@
+import { clearedStates, clearJobs, requireSoleReader } from '../../../../client/jobs/index.ts'
+import type { CallContext } from './call.ts'
+import { GentleSurvey, listWaitMs } from './gentle-survey.ts'
+import { requireSameTopic } from './image.ts'
+import type { Input } from './input.ts'
+import { groupOf } from './queues.ts'
+
+/** Throws if `clearQueue` would refuse, so that the dialog can say so first. */
+export async function previewClear(input: Input, { withClient }: CallContext): Promise<object> {
+  if (input.oneOf('state', clearedStates) === 'failed') return {}
+  await withClient(async (cluster) => {
+    for (const each of input.list('topics'))
+      await requireSoleReader(cluster, { groupId: groupOf(input), topic: each.text('topic') })
+  })
+  return {}
+}
+
+/** Ends the jobs of one state in `topics`, as `queue.clear` does. */
+export async function clearQueue(input: Input, context: CallContext): Promise<{ readonly cleared: number }> {
+  const [groupId, state] = [groupOf(input), input.oneOf('state', clearedStates)]
+  // A refusal for one topic must come before the first is cleared.
+  await previewClear(input, context)
+  return await context.withClient(async (cluster) => {
+    const survey = new GentleSurvey(cluster, context, { maxListed: 0, waitMs: listWaitMs.anyJob })
+    let cleared = 0
+    for (const each of input.list('topics')) {
+      const topic = each.text('topic')
+      // Failed jobs outlast their topic.
+      if (state !== 'failed') await requireSameTopic(cluster, each)
+      // Logged first, because it may end some jobs and then fail.
+      context.audit('clearing a queue from the console', {
+        resource: `topic ${topic}`,
+        value: { group: groupId, state },
+      })
+      cleared += await clearJobs(cluster, survey, { groupId, topic }, state)
+    }
+    return { cleared }
+  }, 'read_committed')
+}
