@@ -42,7 +42,7 @@ test('the commands neither delete the committed offsets nor let them expire with
 
 test('consume --group asks for --from once the offsets have expired', async () => {
   await using stage = await withOffsets()
-  await stage.broker.clock.advance(8 * dayMs)
+  await stage.broker.clock.advance(366 * dayMs)
   await stage.broker.produce('orders', { value: 'unread' })
   expect(await stage.run('consume orders --group billing --max 1')).toMatchObject({
     code: 2,
@@ -51,9 +51,10 @@ test('consume --group asks for --from once the offsets have expired', async () =
 })
 
 test('a timestamp in seconds is refused, since retention would delete its record at once', async () => {
-  await using broker = await startBroker({ topics: ['orders'] })
+  await using broker = await startBroker({ topics: ['orders', { name: 'kept', configs: { 'retention.ms': -1 } }] })
   await using kafka = await connect({ bootstrapServers: broker.brokers })
   const timestamp = 1_800_000_000
   await expect(kafka.send('orders', { value: 1, timestamp })).rejects.toThrow('seconds')
-  await kafka.send('orders', { value: 1, timestamp: new Date(timestamp) })
+  await expect(kafka.send('orders', { value: 1, timestamp: new Date(timestamp) })).rejects.toThrow('INVALID_TIMESTAMP')
+  await kafka.send('kept', { value: 1, timestamp: new Date(timestamp) })
 })

@@ -203,3 +203,12 @@ test.skipIf(process.platform === 'win32')('other users of the machine cannot ent
   await broker.produce('orders', { value: 'secret' })
   for (const path of ['data', 'data/orders-0']) expect((await stat(join(parent, path))).mode & 0o007).toBe(0)
 })
+
+test('doctor says that a secured node names no topics in its metrics', async () => {
+  const config = { 'authorizer.class.name': 'kafka.security.authorizer.AclAuthorizer', 'super.users': 'User:ANONYMOUS' }
+  const isBlind = async (more = {}) => {
+    const { broker } = await setUp({ config: { ...config, ...more } })
+    return (await rookery(['doctor', '-b', broker.bootstrapServers])).stdout.includes('alerts about lag cannot fire')
+  }
+  expect([await isBlind(), await isBlind({ 'http.metrics.password': 'secret' })]).toEqual([true, false])
+})

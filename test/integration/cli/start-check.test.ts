@@ -22,6 +22,14 @@ test('start --check passes good settings and names a bad one, and writes nothing
   expect(readdirSync(folder.path)).toEqual([])
 })
 
+test('start --check refuses first users while no listener requires a login', async () => {
+  await using folder = await temporaryFolder()
+  const options = { cwd: folder.path, env: { ROOKERY_USERS: 'admin=admin-secret' } }
+  expect(await runProgram(process.execPath, [rookeryMain, 'start', '--check'], options)).toMatchObject(
+    refusal(/no listener requires a login/),
+  )
+})
+
 test('start --check names an expired certificate and a port that is taken, both at once', async () => {
   await using folder = await temporaryFolder()
   const server = createServer().listen(0, '127.0.0.1')
