@@ -78,7 +78,7 @@ const dialogs: readonly [screen: string, opener: RegExp, call: keyof typeof chan
     ['queue?group=other&tab=failed', /^Discard \d+ failed/, 'discardJobs'],
     ['queue?group=all&tab=scheduled', /^Run now/, 'changeJob'],
     ['queue?group=all&tab=waiting', /^Cancel/, 'changeJob'],
-    ['queue?group=all&tab=failed', /^Clear the/, 'clearQueue'],
+    ['queue?group=all&tab=waiting', /^Clear the/, 'clearQueue'],
     ['queue?topic=backlog&id=last', /^Cancel/, 'cancelJobById'],
     ['topicSchemas?topic=orders', /^New schema/, 'registerSchema', schemaOf('a')],
     ['schema?subject=orders-value', /^New version/, 'registerSchema', schemaOf('a b?')],
@@ -193,11 +193,12 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
       // These need jobs, and have the next test.
       if (screen.startsWith('queue')) continue
       await page.goto(`${url}#/${screen.replace('orders', topic).replace('billing', 'renewers')}`)
-      await page.getByRole('button', { name: opener }).first().click()
+      // A reset gets the id with its preview.
+      const identified = call !== 'resetOffsets' && page.waitForResponse('**/api/topicIdentity')
+      await Promise.all([identified, page.getByRole('button', { name: opener }).first().click()])
       await (call === 'emptyTopic' || call === 'deleteTopic' ? typeName(topic) : fill)?.()
       const submit = dialog().locator('[type=submit]:enabled')
       await submit.waitFor()
-      if (call !== 'resetOffsets') await page.waitForResponse('**/api/topicIdentity')
       await renew()
       await submit.click()
       await shows('so this is another topic', dialog())
@@ -225,8 +226,7 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
     await renew()
     await page.goto(`${url}#/queue?topic=backlog&${query}`)
     const identified = query === 'id=last' && page.waitForResponse('**/api/topicIdentity')
-    await page.getByRole('button', { name: opener }).first().click()
-    await identified
+    await Promise.all([identified, page.getByRole('button', { name: opener }).first().click()])
     await renew()
     await dialog().locator('[type=submit]').click()
     await shows('so this is another topic', dialog())
