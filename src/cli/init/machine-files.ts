@@ -53,7 +53,6 @@ ssl.truststore.location=ca.pem
 
 # Clients log in, and may do only what an ACL allows. The log names who changes what, in the part "audit".
 sasl.enabled.mechanisms=SCRAM-SHA-512
-connections.close.deleted.users=true
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin;User:node
 

@@ -53,7 +53,6 @@ export class Authenticator {
   readonly mechanisms: readonly OfferedMechanism[]
   /** Real time even under a manual clock, because clients and identity providers use their own clocks. */
   readonly time: Time
-  /** Undefined without `connections.close.deleted.users`. */
   readonly sessions: ScramSessions | undefined
   readonly #logger: Logger
   readonly #successes: Counter

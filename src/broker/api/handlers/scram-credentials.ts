@@ -50,7 +50,7 @@ export const alterUserScramCredentials = defineApi({
     // Checked here too, because a controller of an older version does not know the request.
     const errorMessage = securityLevelFault(coordination.image)
     if (errorMessage) return { body: refuseAll(request, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }) }
-    const login = config.values.connectionsCloseDeletedUsers ? config.interBrokerLogin : undefined
+    const login = config.interBrokerLogin
     const ownUser = login?.mechanism.startsWith('SCRAM') && 'username' in login ? login.username : undefined
     if (request.deletions.some(({ name }) => name === ownUser)) {
       const errorMessage = `The brokers log in as ${ownUser}, so deleting that user would stop the replication. Give them another user first`

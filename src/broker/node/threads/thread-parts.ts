@@ -77,7 +77,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
   const account = new MetadataAccount(options.heap, config.nodeId, options.threadCount)
   const lookups = new LookupWatch({ platform, config, image })
   const keyRefreshes = new AbortController()
-  const sessions = config.values.connectionsCloseDeletedUsers ? new ScramSessions(image) : undefined
+  const sessions = new ScramSessions(image)
   const logins = {
     platform,
     logger,
@@ -106,7 +106,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     },
     openAuthenticators: () => openAuthenticators(config.saslListeners, logins),
     applyDelta(delta, next) {
-      sessions?.apply(delta, next)
+      sessions.apply(delta, next)
       account.applyDelta(delta, next)
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)

@@ -1,4 +1,4 @@
-import { isWithinEdits, nearestOf } from '../../base/index.ts'
+import { isTrue, isWithinEdits, nearestOf } from '../../base/index.ts'
 import { maxListedProblems, shortened } from '../config-error.ts'
 import { brokerKeyByName } from '../keys/broker-keys.ts'
 import { brokerSynonymsOf, topicKeys } from '../keys/topic-keys.ts'
@@ -13,6 +13,12 @@ const brokerKeyOfTopicKey = new Map(Object.values(topicKeys).map((key) => [key.n
 /** Keys of Kafka on which an operator would rely for safety, each with what happens instead. */
 const unenforcedKeys: ReadonlyMap<string, string> = new Map([
   ['cordoned.log.dirs', 'new partitions are placed in every log directory'],
+])
+
+/** Former switches of Rookery, each with what now always holds. `rookery init` wrote one of them, so `true` is accepted. */
+const alwaysOnKeys: ReadonlyMap<string, string> = new Map([
+  ['connections.close.deleted.users', 'deleting a SCRAM user closes its connections'],
+  ['mirror.settings.protected', "a change of a topic's mirror.* settings needs Alter on the cluster"],
 ])
 
 /** Reports the settings that Rookery does not declare. Returns the keys that are ignored without a warning of their own. */
@@ -40,7 +46,10 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
     // A file may configure any plug-in of Kafka. Overrides and ROOKERY_ variables are written for Rookery.
     const isOfPlugIn = () =>
       source === 'file' && isSettingsFile && !key.startsWith('listener.name.') && intendedKeyOf(key) === undefined
-    if (replacement !== undefined)
+    if (alwaysOnKeys.has(key)) {
+      const message = `${key} (${location}) cannot be turned off: ${alwaysOnKeys.get(key)}. Remove the setting`
+      if (!isTrue(setting.text.trim())) problems.push({ key, message })
+    } else if (replacement !== undefined)
       warnings.push(`${key} (${location}) is ignored: Kafka replaced it with ${replacement}`)
     else if (unenforcedKeys.has(key) && setting.text.trim() !== '') {
       warnings.push(`${key} (${location}) has no effect: ${unenforcedKeys.get(key)}`)
@@ -50,9 +59,9 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
   return unused
 }
 
-/** True for a key of any version or known distribution of Kafka. */
+/** True for a key of any version or known distribution of Kafka, and for a former one of Rookery. */
 export function isKnownKey(name: string): boolean {
-  return isKafkaBrokerKey(name) || isForeignKey(withoutListener(name))
+  return alwaysOnKeys.has(name) || isKafkaBrokerKey(name) || isForeignKey(withoutListener(name))
 }
 
 /** `ssl.client.auth` for `listener.name.internal.ssl.client.auth`. */

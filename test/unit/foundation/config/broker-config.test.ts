@@ -390,3 +390,13 @@ describe('process.roles', () => {
     expect(messagesOf({ file }).join('\n')).toContain(message)
   })
 })
+
+test.each(['mirror.settings.protected', 'connections.close.deleted.users'])('%s can be on, but not off', (key) => {
+  expect(parseConfig({ overrides: [`${key}=true`] }).warnings).toEqual([])
+  expect(() => parseConfig({ overrides: [`${key}=false`] })).toThrow(new RegExp(`${key} .* cannot be turned off`))
+})
+
+test('replica.push.window=0 is refused by name, and replica.fetch.min.bytes of Kafka is not', () => {
+  expect(() => parseConfig({ overrides: ['replica.push.window=0'] })).toThrow('replica.push.window')
+  expect(() => parseConfig({ overrides: ['replica.fetch.min.bytes=100'] })).not.toThrow()
+})
