@@ -148,7 +148,11 @@ examine() {
 # Needs incoming. The archive may come from a system without file modes.
 finish_unpacking() {
   chmod -R u=rwX,go=rX "$incoming"; chmod 755 "$incoming"/bin/*
-  output=$("$incoming/bin/rookery" --version 2>&1) || fail "The archive does not run here: $output"
+  if output=$("$incoming/bin/rookery" --version 2>&1); then return; fi
+  case "$output" in
+    *libatomic.so*) fail "Node needs the library libatomic. Install the package libatomic1 (Debian, Ubuntu) or libatomic (RHEL)" ;;
+    *) fail "The archive does not run here: $output" ;;
+  esac
 }
 
 # Keeps the agent and the admin's login in memory until the lock ends. Needs code, admin, and in base64 truststore and keystore.

@@ -52,7 +52,7 @@ export const kafkaJars = join(import.meta.dirname, `../../../node_modules/.cache
 export const builtApps = join(import.meta.dirname, '../../../node_modules/.cache/apps')
 
 /** Output of scripts/test-host.sh. */
-export const hostImage = join(import.meta.dirname, '../../../node_modules/.cache/test-host/bookworm-1.tar')
+export const hostImage = join(import.meta.dirname, '../../../node_modules/.cache/test-host/bookworm-2.tar')
 
 /** A test's JVM spends most of its life on loading classes. These flags do not suit a benchmark. */
 export const quickJvmFlags = [
