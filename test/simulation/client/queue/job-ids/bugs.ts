@@ -4,6 +4,7 @@ import { ChangeRequests } from '../../../../../src/broker/schedule/change-reques
 import type { Change } from '../../../../../src/broker/schedule/id-changes.ts'
 import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
+import { ScheduleLog } from '../../../../../src/broker/schedule/schedule-log.ts'
 import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
 import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
 import { keptKey } from '../../../../../src/foundation/jobs/index.ts'
@@ -17,7 +18,6 @@ const without = (changed: object) => () =>
 
 const changing = (vary: (change: Change) => Change) => () =>
   replacing(ChangeRequests, 'ask', (ask, [changes, check]) => ask(changes.map(vary), check))
-const boundTo = (owner: object, value: unknown) => (typeof value === 'function' ? value.bind(owner) : value)
 
 export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
   'a hold counts although its job has freed it': {
@@ -69,13 +69,7 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
     property: 'one order',
   },
   'a change does not wait for the unread records of its id': {
-    install: () =>
-      replacing(ChangeRequests, 'carryOut', (carryOut, [parts, config]) => {
-        const log = new Proxy(parts.log, {
-          get: (own, name) => (name === 'hasUnsettled' ? false : boundTo(own, Reflect.get(own, name))),
-        })
-        return carryOut({ ...parts, log }, config)
-      }),
+    install: () => replacing(ScheduleLog, 'hasUnsettled', () => false),
     property: /^(one order|a cancelled job does not begin|the last state is returned)/,
   },
   'a job that is done is stored as failed': {
@@ -84,7 +78,11 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
         write(
           records.map((each) => ({
             ...each,
-            key: keptKey(each.key!.toString('latin1', 1).replace(/^done:/, 'failed:')),
+            key: keptKey(
+              Buffer.from(each.key!)
+                .toString('latin1', 1)
+                .replace(/^done:/, 'failed:'),
+            ),
           })),
         ),
       ),

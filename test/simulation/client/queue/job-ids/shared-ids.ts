@@ -4,7 +4,7 @@ import { rangesOf, readRanges } from '../../../../../src/client/jobs/index.ts'
 import type { Job, TrackedQueue } from '../../../../../src/client/queue/index.ts'
 import { openQueueOn } from '../../../../../src/client/queue/queue.ts'
 import type { RookeryError } from '../../../../../src/foundation/base/index.ts'
-import type { Platform } from '../../../../../src/foundation/platform/index.ts'
+import type { ClientPlatform, Platform } from '../../../../../src/foundation/platform/index.ts'
 import { sleep } from '../../../simulator/node/world.ts'
 import type { Simulation } from '../../../simulator/platform/index.ts'
 import { type Deed, judgeSharedId, type Operation, type SharedId } from './model.ts'
@@ -98,7 +98,7 @@ export class SharedIds {
     }
   }
 
-  #open(platform: Platform): Promise<TrackedQueue> {
+  #open(platform: ClientPlatform): Promise<TrackedQueue> {
     return openQueueOn(platform, { ...this.#target, topic: sharedQueue, track: { group: sharedQueue, for: '2h' } })
   }
 
