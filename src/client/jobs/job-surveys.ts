@@ -34,8 +34,23 @@ export async function askLeaders(
   maxListedJobs: number,
   isUnread = false,
 ): Promise<LeaderAnswer[]> {
+  const question = { groupId, maxListedJobs, isUnread }
+  const leaders = await groupByLeader(cluster, partitions)
+  const answers = await ask(cluster, leaders, question)
+  if (answers.every(({ jobs }) => jobs !== null)) return answers
+  // A broker that no longer leads answers without an error, so nothing else would renew the metadata.
+  await cluster.retrying(() => cluster.refresh([partitions[0]!.topic]))
+  const present = await groupByLeader(cluster, partitions)
+  return JSON.stringify([...present]) === JSON.stringify([...leaders]) ? answers : await ask(cluster, present, question)
+}
+
+async function ask(
+  cluster: Cluster,
+  leaders: ReadonlyMap<number, readonly TopicPartition[]>,
+  { groupId, maxListedJobs, isUnread }: { groupId: string; maxListedJobs: number; isUnread: boolean },
+): Promise<LeaderAnswer[]> {
   const answers: LeaderAnswer[] = []
-  for (const [leaderId, led] of await groupByLeader(cluster, partitions)) {
+  for (const [leaderId, led] of leaders) {
     const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]
     const leader = await cluster.whileListed(leaderId)
     const request = { groups: [{ groupId, topics }], asksLeader: true, maxListedJobs, isUnread }

@@ -79,6 +79,19 @@ test('during a failover, a running job does not pass for a waiting one', async (
   expect(await run(queue.counts())).toEqual({ ...idle, running: 1 })
 })
 
+test('the scheduled jobs are counted after the leader of the schedule topic has moved', async () => {
+  const { run, simulation, site, cluster, queue, workOff } = await setUpTracked({ nodes: 3 })
+  await run(queue.add(1, { delay: '1d' })).then(() => workOff(() => undefined))
+  await run(queue.counts())
+  const leader = site.servers[(await run(cluster.leaderIdOf('jobs.scheduled', 0))) - 1]!
+  leader.end(true)
+  await simulation.runFor(5000)
+  leader.start()
+  await run(leader.whenUp())
+  await simulation.runFor(5000)
+  expect(await run(queue.counts())).toEqual({ ...idle, scheduled: 1 })
+})
+
 test('partitions creates a topic with so many, and refuses another count', async () => {
   const { run, platform, target, cluster, start } = await setUpTracked()
   const open = (topic: string, partitions: number) => run(openQueueOn(platform, { ...target, topic, partitions }))
