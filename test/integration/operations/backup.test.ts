@@ -10,6 +10,7 @@ import {
   setPassword,
 } from '../../../src/client/engine/index.ts'
 import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
+import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'
@@ -358,6 +359,22 @@ async function copyOfFixture(name: string, storedAt: Date) {
     await utimes(join(folder.path, file), storedAt, storedAt)
   return folder
 }
+
+test('a backup of 0.14 restores its records, its offsets, and its done, failed and waiting jobs', async () => {
+  await using folder = await copyOfFixture('backup-0.14', new Date('2027-01-08T01:10:01Z'))
+  await using target = await startBroker()
+  const address = target.bootstrapServers
+  expect(await rookeryInProcess('restore', '--from', folder.path, '-b', address)).toMatchObject({ code: 0 })
+  expect(await contents(target)).toEqual(['0 tea', '1 latte'])
+  expect((await rookeryInProcess('groups', 'describe', 'billing', '-b', address)).stdout).toMatch(/orders +0 +1 /)
+  const values: string[] = []
+  const emails = { bootstrapServers: address, topic: 'emails' }
+  await using _worker = await work({ ...emails, group: 'mailers' }, (job) => void values.push(job.json()))
+  await target.waitForQueue('mailers', 'emails', inTime)
+  await using queue = await openQueue(emails)
+  const { jobs: failed } = await queue.list('failed', { group: 'mailers' })
+  expect([values, failed.map((job) => job.json())]).toEqual([['waiting'], ['failed']])
+})
 
 test('a backup of 0.13 restores with all its keys, and still has the records that its cluster lost', async () => {
   await using folder = await copyOfFixture('backup-0.13', new Date('2027-01-04T12:42:08Z'))
