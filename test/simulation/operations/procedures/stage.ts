@@ -16,6 +16,8 @@ import { Judge } from './judge.ts'
 // A simulation cannot wait for an import.
 await Promise.all([loadShareParts(), loadSchedules(), import('../../../../src/foundation/config/index.ts')])
 
+import { Prng } from '../../simulator/platform/prng.ts'
+
 const settings = [
   'log.retention.check.interval.ms=100',
   'log.initial.task.delay.ms=0',
@@ -82,7 +84,9 @@ export class Stage {
     const nodeCount =
       this.ahead.slice(0, leaves < 0 ? undefined : leaves).includes('rescue') || this.chance(0.08) ? 3 : 1
     const loggerOf = (name: string) => this.#options.createLogger?.(name, this.#observer.clock)
-    const site = new Site(this.simulation, this.#history, 'abcdefgh'[this.#siteCount++]!, nodeCount, settings, {
+    const keepsLagTime = new Prng(this.#options.seed, 'lag time').chance(0.5)
+    const drawn = [...settings, ...(keepsLagTime ? ['replica.lag.time.max.ms=30000'] : [])]
+    const site = new Site(this.simulation, this.#history, 'abcdefgh'[this.#siteCount++]!, nodeCount, drawn, {
       loggerOf,
     })
     if (isUsed) this.site = site

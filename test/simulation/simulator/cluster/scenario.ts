@@ -95,11 +95,11 @@ export function drawClusterScenario(random: Random, only: readonly ClusterFault[
   const pick = <T>(values: readonly T[]): T => values[random.int(values.length)]!
   const isVolatile = only === undefined && chance(0.25)
   const settings = [
-    `replica.lag.time.max.ms=${pick([300, 2000, 10_000])}`,
+    `replica.lag.time.max.ms=${pick([300, 2000, 30_000])}`,
     `replica.fetch.wait.max.ms=${pick([100, 500, 500])}`,
     `replica.high.watermark.checkpoint.interval.ms=${pick([20, 200, 5000])}`,
     `log.flush.offset.checkpoint.interval.ms=${pick([20, 200, 60_000])}`,
-    `metadata.log.max.record.bytes.between.snapshots=${pick([2000, 20_000, 20_000_000])}`,
+    `metadata.log.max.record.bytes.between.snapshots=${pick([2000, 20_000, 20_971_520])}`,
     'broker.session.timeout.ms=3000',
     'broker.heartbeat.interval.ms=500',
     `offsets.topic.num.partitions=${between(1, 3)}`,

@@ -50,7 +50,7 @@ export class Site {
       ...memberSettings(nodeIdOf(name), { brokerIds, zookeeper, logDirectory, hostOf: (id) => `${letter}${id}` }),
       'broker.session.timeout.ms=3000',
       'broker.heartbeat.interval.ms=500',
-      'replica.lag.time.max.ms=2000',
+      ...(nodeCount === 1 ? [] : ['replica.lag.time.max.ms=2000']),
       'offsets.topic.num.partitions=1',
       'transaction.state.log.num.partitions=1',
       'share.coordinator.state.topic.num.partitions=1',

@@ -103,6 +103,12 @@ export class Server {
     return this.#options.settings
   }
 
+  /** The settings for one start. Each call draws anew. */
+  drawSettings(): string[] {
+    const { drawSettings, settings } = this.#options
+    return [`log.dirs=${logDirectory}`, ...(drawSettings?.() ?? []), ...settings, ...(this.slip?.settings ?? [])]
+  }
+
   get hasThreads(): boolean {
     return this.#options.threads !== undefined
   }
@@ -233,13 +239,12 @@ export class Server {
     const platform = this.#options.wrapPlatform?.(counted) ?? counted
     // A run writes too little to reach a checkpoint with the default limits.
     const journal = real.random.int(2) === 0 ? {} : { ...smallJournal, minFileBytes: 100_000, maxFileBytes: 200_000 }
-    const { drawSettings, threads, logSettings, storeOf, onThreadAssembled = () => undefined } = this.#options
+    const { threads, logSettings, storeOf, onThreadAssembled = () => undefined } = this.#options
     const openLogs = (options: LogManagerOptions) =>
       (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal, ...logSettings } })
-    const settings = [...this.#options.settings, ...(this.slip?.settings ?? [])]
     const openTieredStore = storeOf && (async () => storeOf(platform))
     return {
-      ...simulatedNode(platform, [`log.dirs=${logDirectory}`, ...(drawSettings?.() ?? []), ...settings]),
+      ...simulatedNode(platform, this.drawSettings()),
       logger: this.#options.logger,
       openLogs,
       openTieredStore,
