@@ -13,9 +13,6 @@ const parts = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((e
   each.isDirectory() ? each.name : [],
 )
 
-/** Pages that only lead on, because released files name their addresses. */
-const stubs = ['docs/operating.md', 'docs/reference/client.md']
-
 /** `rookery init`, `rookery deploy` and `npm run package` write them. */
 const initFiles = ['operator/deploys.txt', 'files.txt', 'install.sh', 'users.txt']
 
@@ -72,7 +69,7 @@ test('what is taken for a path, or for the name of a test, in the documents', ()
 
 test('every page is linked from README, the index or the overview of the internals', () => {
   const indexes = ['README.md', 'docs/README.md', 'docs/internals/overview.md']
-  const linked = [...indexes, ...stubs, ...indexes.flatMap((name) => links(name, page(name)).map(({ path }) => path))]
+  const linked = [...indexes, ...indexes.flatMap((name) => links(name, page(name)).map(({ path }) => path))]
   expect(documents.map(({ name }) => name).filter((name) => !linked.includes(name))).toEqual([])
 })
 
