@@ -19,7 +19,7 @@ interface Registered {
  * The release that a node ran when it registered. 0.14 tells none, but is the first with `scheduleVersion.updates`.
  * 13 stands for all older ones too.
  */
-export function releaseOf({ features }: Registered): number {
+function releaseOf({ features }: Registered): number {
   const maxLevelOf = (name: string) => features.find((feature) => feature.name === name)?.maxLevel ?? 0
   return maxLevelOf(releaseFeature.name) || (maxLevelOf(scheduleVersion.feature) >= scheduleVersion.updates ? 14 : 13)
 }
