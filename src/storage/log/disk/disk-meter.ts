@@ -163,14 +163,15 @@ export class DiskMeter {
     assert(endedCommits > 0, 'a window ends with a commit')
     this.#meanCommitMs = commitMs / endedCommits
     const queuedMs = this.#meanCommitMs - 2 * this.#fastestMs - turnsPerCommit * this.#turnMs
-    const isLimit = commitMs >= minBusyPart * elapsedMs && queuedMs >= minQueuedMs
+    const runningCommits = commitMs / elapsedMs
+    const isLimit = runningCommits >= minBusyPart && queuedMs >= minQueuedMs
     if (isLimit) this.#tally.add('limitMs', elapsedMs)
     if (commitBytes < smallCommitBytes * endedCommits) this.#fastestMs *= fastestDrift
     return {
       endMs: nowMs,
       rate: diskBytes / elapsedMs,
       segmentRate: (diskBytes - journalBytes) / elapsedMs,
-      runningCommits: commitMs / elapsedMs,
+      runningCommits,
       limitWindows: isLimit ? last.limitWindows + 1 : 0,
       lastLimitMs: isLimit ? nowMs : last.lastLimitMs,
       isLimitConfirmed: isLimit ? nowMs - last.lastLimitMs < limitMemoryMs : last.isLimitConfirmed,
