@@ -28,7 +28,7 @@ import { keptRecordOf, keptRecordsOf, keyOf } from './holds.ts'
 export type Change = ChangeJobsRequest['changes'][number]
 type NamedJob = Change['jobs'][number]
 
-export interface PendingJob {
+interface PendingJob {
   readonly offset: Offset
   /** -1 if the record has no valid time. */
   readonly dueMs: number
@@ -39,13 +39,13 @@ export interface PendingJob {
 }
 
 /** The record `hold:ID` or `job:ID`. */
-export interface KeptJob extends QueuedJob {
+interface KeptJob extends QueuedJob {
   readonly offset: Offset
   readonly untilMs: number
 }
 
 /** The records with one token in their key. */
-export interface TokenState {
+interface TokenState {
   readonly isRunning: boolean
   readonly isDone: boolean
   readonly isCancelled: boolean
