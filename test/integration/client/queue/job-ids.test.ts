@@ -9,6 +9,7 @@ import { aDay, inTime, trackedJobs } from '../../../support/groups/tracked-jobs.
 import { callConsole } from '../../../support/http/console.ts'
 import { Scraped } from '../../../support/http/scraped.ts'
 import { rookeryInProcess } from '../../../support/in-process/rookery-in-process.ts'
+import { inlineCommand } from '../../../support/manual/readme.ts'
 import { clientOf } from '../../../support/storage/mirrors.ts'
 
 const hourMs = 3_600_000
@@ -376,7 +377,8 @@ test('topics delete-records refuses the unfinished jobs of a queue, and queues c
     code: 2,
     stderr: expect.stringContaining('rookery queues clear workers waiting'),
   })
-  expect((await command('queues clear workers waiting')).stdout).toBe('Would clear 2 waiting jobs of jobs\n')
+  const preview = inlineCommand('rookery queues clear mailers waiting').replace('mailers', 'workers')
+  expect((await command(preview.replace('rookery ', ''))).stdout).toBe('Would clear 2 waiting jobs of jobs\n')
   expect((await command('queues clear workers waiting --execute')).stdout).toBe('Cleared 2 waiting jobs of jobs\n')
   expect(await command('topics delete-records jobs --before latest --execute')).toMatchObject({ code: 0 })
   await queue.add('again', { id: 'a', unique: aDay })
