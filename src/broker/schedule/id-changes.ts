@@ -112,7 +112,8 @@ class Step {
     if (ofHolder === undefined || ofHolder === 'gone') return outcomes
     // A job that has ended keeps its id, unless the job after it was cancelled.
     const isStopped = (ofHolder !== 'ended' && ofHolder !== 'unknown') || this.#hasWithdrawn
-    if (kind === 'clear' ? hold!.queuedAtMs > seenMs : isStopped) this.#free()
+    const isCleared = hold!.queuedAtMs > seenMs && !this.#records.states.get(hold!.token)!.isDone
+    if (kind === 'clear' ? isCleared : isStopped) this.#free()
     return outcomes
   }
 
@@ -130,7 +131,9 @@ class Step {
     if (!counts || track === undefined) return 'cancelled'
     // It becomes the latest job with its id. A wait for the job before it lasts only as long as `job:ID` does.
     const untilMs = Math.max(this.#nowMs + track.forMs, records.queued?.untilMs ?? 0)
-    const queued = { token: token!, queuedAtMs: this.#nowMs, group: track.group }
+    const before = records.queued
+    const earlier = before && (before.earlier ?? { token: before.token, untilMs: before.untilMs })
+    const queued = { token: token!, queuedAtMs: this.#nowMs, group: track.group, earlier }
     this.#keep('cancel', token!, withdrawal, untilMs)
     this.#keep('job', records.id, queued, untilMs)
     records.queued = { ...queued, untilMs, offset: unwritten }

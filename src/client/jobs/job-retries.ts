@@ -2,12 +2,13 @@ import { forEachBounded, partitionName, RookeryError, suggested, UsageError } fr
 import {
   type DiscardResult,
   jobHeaders,
+  parseJobTerms,
   parseRetryMark,
   type RetryMark,
   type RetryResult,
   scheduleSuffix,
 } from '../../foundation/jobs/index.ts'
-import { ErrorCode, filterHeaders, withHeaders } from '../../foundation/protocol/index.ts'
+import { ErrorCode, filterHeaders, withHeaders, withoutHeaders } from '../../foundation/protocol/index.ts'
 import type { Cluster, FetchedRecord, RequestRefusedError } from '../engine/index.ts'
 import {
   deadLetterPrefix,
@@ -62,7 +63,7 @@ export async function retryJobs(
     const contents = new Map<FailedJob, FetchedRecord>()
     for (const job of own) {
       try {
-        contents.set(job, contentOf(job, originals.get(job), check))
+        contents.set(job, trackedFor(runner, job, contentOf(job, originals.get(job), check)))
       } catch (error) {
         errors.set(job, error)
       }
@@ -197,6 +198,17 @@ function senderOf(cluster: Cluster) {
 /** A letter of Kafka, of 0.14's broker, or of a job that was too large lacks its headers, and perhaps its key and value. */
 function isWhole({ letter }: FailedJob): boolean {
   return headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
+}
+
+/** A job that goes to another group takes its state along, or it would read as failed whatever becomes of it. */
+function trackedFor(group: string, job: FailedJob, content: FetchedRecord): FetchedRecord {
+  const terms = parseJobTerms(headerOf(content, jobHeaders.terms) ?? '')
+  if (group === job.groupId || terms?.track?.group !== job.groupId) return content
+  const header = {
+    key: jobHeaders.terms,
+    value: Buffer.from(JSON.stringify({ ...terms, track: { ...terms.track, group } })),
+  }
+  return { ...content, headers: withHeaders(withoutHeaders(content.headers, [header.key]), [header]) }
 }
 
 /** The record at a job's offset, or the error of reading it. 'unwritten': the partition ends before the offset. */

@@ -1,8 +1,8 @@
 /**
  * Ends all jobs of a queue in one state. Workers go on meanwhile, and keep the jobs that they have.
  *
- * A partition is cleared in steps. Its leader names the next offsets that wait. Their tracked jobs are cancelled and their ids
- * freed, and only then does the group finish them. So a call that is interrupted leaves records that the next one finds.
+ * A partition is cleared in steps. Its leader names the next offsets that wait, and withholds them. Their tracked jobs are
+ * cancelled and their ids freed, and only then does the group finish them. So a call that is interrupted leaves records that the next one finds.
  */
 import { type Offset, partitionName, type TopicPartition, UsageError } from '../../foundation/base/index.ts'
 import { isForOtherGroup, jobHeaders, scheduleSuffix } from '../../foundation/jobs/index.ts'
@@ -148,6 +148,7 @@ class Clearing {
       topicId,
       partition: partition.partition,
       listsRetries: !this.#isWaiting,
+      endOffset: bounds.endOffset,
     }
     let step: Step = { ranges: [], jobs: new Map() }
     for (let fromOffset = 0; ;) {
@@ -155,13 +156,12 @@ class Clearing {
       const { endedOffsets, nextRanges } = await callLeader(cluster, partition, (leader) =>
         leader.callVersion(ownApis.ClearJobs, 0, request),
       )
-      // A tracked job that a worker has got meanwhile is cancelled all the same.
+      // A tracked job that a worker has got meanwhile, as after a failover, is cancelled all the same.
       for (const offset of endedOffsets) step.jobs.set(offset, true)
       this.#count += [...step.jobs.values()].filter(Boolean).length
-      const next = nextRanges.filter(({ firstOffset }) => firstOffset < bounds.endOffset)
-      if (next.length === 0) return
-      fromOffset = next.at(-1)!.lastOffset + 1
-      step = await this.#prepare(partition, next, bounds)
+      if (nextRanges.length === 0) return
+      fromOffset = nextRanges.at(-1)!.lastOffset + 1
+      step = await this.#prepare(partition, nextRanges, bounds)
     }
   }
 
@@ -180,9 +180,9 @@ class Clearing {
   }
 
   /** Cancels the jobs in these ranges, and frees their ids. It leaves out those that were added after the call. */
-  async #prepare(partition: TopicPartition, waiting: Ranges, { endAtCall, endOffset }: Bounds): Promise<Step> {
+  async #prepare(partition: TopicPartition, waiting: Ranges, { endAtCall }: Bounds): Promise<Step> {
     const { groupId, topic } = this.#queue
-    const open = waiting.map((each) => ({ ...each, lastOffset: Math.min(each.lastOffset, endOffset - 1) }))
+    const open = waiting.map((each) => ({ ...each }))
     const ranges: Ranges[number][] = []
     const found = new Map<Offset, TermsJob | undefined>()
     let next = 0
@@ -202,7 +202,7 @@ class Clearing {
     const jobs: Step['jobs'] = new Map()
     const releasing = Array.from(found, async ([offset, job]) => {
       const outcome = job && (await releaseJob(this.#records, job))
-      if (outcome !== 'was-cancelled') jobs.set(offset, outcome === 'cancelled')
+      if (outcome !== 'was-cancelled') jobs.set(offset, outcome === 'cancelled' || outcome === 'running')
     })
     await Promise.all(releasing)
     return { ranges: [...ranges, ...open.slice(next)].filter((each) => each.firstOffset <= each.lastOffset), jobs }

@@ -4,7 +4,7 @@
  * | Kind      | The leader                                                                                              |
  * |-----------|---------------------------------------------------------------------------------------------------------|
  * | `cancel`  | removes pending jobs, stores the cancellation of tracked ones in the queue, and frees their id          |
- * | `clear`   | does the same for a job that is leaving the queue or the failed jobs. It frees a hold newer than `seenMs` |
+ * | `clear`   | does the same for a job that is leaving the queue or the failed jobs. It frees a hold newer than `seenMs`, unless the job is done |
  * | `forget`  | waits until the jobs are no longer on their way to the queue, and frees the id if one of them holds it  |
  * | `resume`  | makes a pending job due now, unless it would be dropped                                                 |
  * | `revive`  | gives a failed job its hold and a new state, unless a record of its id is newer than `seenOffset`       |
@@ -24,8 +24,8 @@ export type ChangeKind = (typeof changeKinds)[number]
  */
 export type ChangeOutcome = CancelOutcome | 'changed' | 'held' | 'gone' | 'was-cancelled'
 
-/** The most that one request may have. An id has at most two pending jobs, and one more that counts in the queue. */
-export const changeLimits = { changes: 1000, jobsPerChange: 3 } as const
+/** The most that one request may have. An id has at most two pending jobs, the latest other one, and the one before that. */
+export const changeLimits = { changes: 1000, jobsPerChange: 4 } as const
 
 interface PendingJob {
   /** -1 if the record has no valid time. */

@@ -40,6 +40,8 @@ export interface QueuedJob {
   readonly queuedAtMs: number
   /** The group whose workers store its state, if it is tracked. */
   readonly group?: string | undefined
+  /** If this job was cancelled before it reached the queue: the job before it, and the expiry of its state. */
+  readonly earlier?: { readonly token: string; readonly untilMs: number } | undefined
 }
 
 export type KeptKind = 'hold' | 'free' | 'job' | 'withdrawn' | 'run' | 'done' | 'failed' | 'cancel'
@@ -68,9 +70,11 @@ export function parseJobTerms(text: string): JobTerms | undefined {
 
 /** Undefined for a value that the scheduler has not written. */
 export function parseQueuedJob(text: string): QueuedJob | undefined {
-  const { token, queuedAtMs, group } = parseKeptValue(text)
+  const { token, queuedAtMs, group, earlier } = parseKeptValue(text)
   if (!isToken(token) || typeof queuedAtMs !== 'number') return undefined
-  return { token, queuedAtMs, group: typeof group === 'string' ? group : undefined }
+  const job = { token, queuedAtMs, group: typeof group === 'string' ? group : undefined }
+  const isNamed = isObject(earlier) && isToken(earlier.token) && typeof earlier.untilMs === 'number'
+  return isNamed ? { ...job, earlier: earlier as QueuedJob['earlier'] } : job
 }
 
 /** The fields of a JSON object. Any producer can write to a schedule topic, so other text is no fault, and has no fields. */

@@ -61,6 +61,8 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
     scheduled: [],
   }
   const reader = new BatchReader(parts, endOffset)
+  // Before the first worker, the caller names the topic in place of a group.
+  const isForAnyGroup = budget.isUnread && groupId === replica.topic
   let isExact = true
   for (const range of [...state.unfinished, tail] as UnfinishedRange[]) {
     const name = names[range.state]
@@ -91,7 +93,10 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
           zone: null,
           valueStart: Buffer.from(record.value?.subarray(0, jobListLimits.valueBytes) ?? []),
           runningMs: range.state === 'acquired' ? Math.floor(nowMs - range.acquiredMs) : -1,
-          token: terms?.topic === replica.topic && terms.track?.group === groupId ? terms.token : null,
+          token:
+            terms?.topic === replica.topic && terms.track && (terms.track.group === groupId || isForAnyGroup)
+              ? terms.token
+              : null,
           isDue: false,
         })
       }

@@ -71,8 +71,9 @@ export const ClearJobsRequest = request({
     ranges,
     /** Those of them that hold a job. */
     jobOffsets: arrayOf(int64()),
-    /** Asks for the next offsets from here on: those that wait for a retry, or else those that wait for a worker. */
+    /** Asks for the next offsets in this range, whose end is exclusive: those that wait for a retry, or else for a worker. */
     fromOffset: int64(),
+    endOffset: int64(),
     listsRetries: boolean(),
   },
 })
@@ -84,6 +85,7 @@ export const ClearJobsResponse = response({
     ...outcome,
     /** Those of `jobOffsets` that this request has finished. */
     endedOffsets: arrayOf(int64()),
+    /** No worker gets them until the next request, or for a few seconds. */
     nextRanges: ranges,
   },
 })

@@ -5,7 +5,7 @@ import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { sleep } from '../../simulator/node/world.ts'
-import { reject, setUpTracked } from './tracked-stage.ts'
+import { reject, setUpTracked, untilFinished } from './tracked-stage.ts'
 
 const unique = { for: '24h' }
 const jobsOf = (count: number, options: object = {}) =>
@@ -100,6 +100,42 @@ test('a clear that is interrupted before the group has finished the records can 
   expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 1 })
   await workOff(() => undefined)
   expect(values()).toEqual([])
+})
+
+test('beside a busy worker, each job either runs and keeps its id, or is cleared', async () => {
+  const { run, simulation, platform, queue, start, values } = await setUpTracked()
+  await run(queue.addMany(jobsOf(1500)))
+  await start(() => sleep(platform.timers, 5), { concurrency: 20 })
+  await simulation.runUntil(() => values().length > 50)
+  const { cleared } = await run(queue.clear('waiting'))
+  await simulation.runFor(1000)
+  const ran = values()
+  expect([cleared > 0, ran.length + cleared]).toEqual([true, 1500])
+  await run(queue.addMany(ran.map((value) => ({ value, id: `job-${value}`, unique }))))
+  await simulation.runFor(1000)
+  expect(values()).toEqual(ran)
+})
+
+test('the jobs that a dead caller of clear was told of are handed out after a while', async () => {
+  const { run, simulation, queue, start, values } = await setUpTracked()
+  await run(queue.pause('workers')).then(() => start(() => undefined))
+  await run(queue.add(1)).then(() => simulation.runFor(1000))
+  const restore = replacing(PartitionLeader, 'clear', (clear, [request]) =>
+    clear(request).then(() => ({ ok: false, error: 'INVALID_REQUEST' }) as const),
+  )
+  await expect(run(queue.clear('waiting')).finally(restore)).rejects.toThrow()
+  await run(queue.resume('workers')).then(() => simulation.runFor(11_000))
+  expect(values()).toEqual([1])
+})
+
+test('cancel still reaches a waiting job after the delayed one with its id was cleared', async () => {
+  const { run, simulation, tracked, workOff, values } = await setUpTracked()
+  await run(tracked.add(1, untilFinished)).then(() => simulation.runFor(500))
+  await run(tracked.add(2, { ...untilFinished, delay: '1h' }))
+  await run(tracked.clear('scheduled'))
+  expect(await run(tracked.cancel('sync'))).toBe('cancelled')
+  await run(tracked.add(3, untilFinished)).then(() => workOff(() => undefined))
+  expect(values()).toEqual([3])
 })
 
 test('clear refuses if a second group reads the topic, and names a wrong state', async () => {

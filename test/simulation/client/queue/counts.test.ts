@@ -15,6 +15,8 @@ test('before the first worker, jobs are counted and listed without their transac
   expect((await run(tracked.list('waiting'))).jobs.map((job) => job.json())).toEqual([1, 2, 3])
   expect((await run(tracked.list('scheduled'))).jobs).toMatchObject([{ id: 'cron', group: 'workers' }])
   expect((await run(tracked.list('failed'))).jobs).toEqual([])
+  await run(tracked.cancel((await run(tracked.list('waiting'))).jobs[0]!.id!))
+  expect(await run(tracked.counts())).toEqual({ ...counts, waiting: 2 })
 })
 
 test('the jobs of partitions that were added while no worker ran are counted', async () => {

@@ -90,9 +90,10 @@ test.each([
 })
 
 test('after a rename, failed jobs are retried only for a group that is named', async () => {
-  const { run, simulation, queue, start, workOff, values } = await setUpTracked()
-  await run(queue.add('fails')).then(() => workOff(reject))
-  await start(() => undefined, { group: 'renamed', from: 'latest' })
+  const { run, simulation, queue, tracked, start, workOff, values } = await setUpTracked()
+  const { id } = await run(tracked.add('fails'))
+  await workOff(reject)
+  await start(() => 'sent', { group: 'renamed', from: 'latest' })
   const { jobs } = await run(queue.list('failed', { group: 'workers' }))
   expect(await run(queue.retry(jobs))).toEqual({
     retried: [],
@@ -101,4 +102,5 @@ test('after a rename, failed jobs are retried only for a group that is named', a
   expect((await run(queue.retry(jobs, { forGroup: 'renamed' }))).retried).toEqual(['jobs-0@0'])
   await simulation.runFor(2000)
   expect([values(), await run(queue.counts('workers'))]).toMatchObject([['fails', 'fails'], { waiting: 0, failed: 0 }])
+  expect(await run(tracked.wait(id))).toBe('sent')
 })

@@ -34,6 +34,8 @@ interface State {
   holder: number | undefined
   /** The job whose state `get` returns, unless a pending one counts. */
   latest: number | undefined
+  /** The last job that reached the queue, if `latest` was cancelled before it did. */
+  earlier: number | undefined
   /** As `JOB MARK`, sorted. */
   marks: string[]
 }
@@ -41,7 +43,7 @@ interface State {
 /** The jobs that a call has picked. `subject` is the one that its answer is about. */
 interface Pick {
   readonly pending: readonly number[]
-  readonly other: number | undefined
+  readonly others: readonly (number | undefined)[]
   readonly subject: number | undefined
 }
 
@@ -67,6 +69,7 @@ export function judgeSharedId(shared: SharedId, queued: ReadonlySet<number>): bo
     isLaterNewer: false,
     holder: undefined,
     latest: undefined,
+    earlier: undefined,
     marks: [],
   }
   for (const stack = [[first, operations.map(() => 0)] as [State, Progress[]]]; stack.length > 0;) {
@@ -109,7 +112,13 @@ class Model {
       const after = removed(state, job)
       if (state.holder !== undefined) return after
       const replaces = job === state.now && !state.isLaterNewer
-      return { ...marked(after, job, 'queued'), holder: job, latest: job, ...(replaces && { later: undefined }) }
+      return {
+        ...marked(after, job, 'queued'),
+        holder: job,
+        latest: job,
+        earlier: undefined,
+        ...(replaces && { later: undefined }),
+      }
     })
   }
 
@@ -156,8 +165,8 @@ class Model {
         return typeof progress === 'object' ? this.#cancel(state, progress, mayAnswer) : this.#picks(state)
       case 'forget':
         if (typeof progress !== 'object')
-          return [dueJobs(state), []].map((pending) => [state, { pending, other: state.holder, subject: undefined }])
-        return endIf(true, [...progress.pending, progress.other].reduce(freed, state))
+          return [dueJobs(state), []].map((pending) => [state, { pending, others: [state.holder], subject: undefined }])
+        return endIf(true, [...progress.pending, ...progress.others].reduce(freed, state))
       case 'clearWaiting':
       case 'clearScheduled': {
         const pending = pendingJobs(state).filter(
@@ -183,7 +192,12 @@ class Model {
   #retry(state: State, job: number, answer: string | undefined): Move[] {
     if (has(state, job, 'done')) return [[state, 1]]
     const mayRevive = !has(state, job, 'cancelled') && (state.holder ?? job) === job
-    const revived = { ...unmarked(unmarked(state, job, 'failed'), job, 'running'), holder: job, latest: job }
+    const revived = {
+      ...unmarked(unmarked(state, job, 'failed'), job, 'running'),
+      holder: job,
+      latest: job,
+      earlier: undefined,
+    }
     if (answer === 'retried')
       return mayRevive
         ? [
@@ -198,19 +212,19 @@ class Model {
   #picks(state: State): Move[] {
     const pending = pendingJobs(state)
     const subjects = new Set([this.#counting(state) ?? state.latest, ...pending.slice(-1)])
-    return Array.from(subjects, (subject) => [state, { pending, other: state.latest, subject }])
+    return Array.from(subjects, (subject) => [state, { pending, others: [state.latest, state.earlier], subject }])
   }
 
   #cancel(state: State, pick: Pick, mayAnswer: (text: string) => boolean): Move[] {
     let after = state
     const outcomes = new Map<number | undefined, string>([[undefined, 'unknown']])
     let hasWithdrawn = false
-    for (const job of [...pick.pending, ...(pick.other === undefined ? [] : [pick.other])]) {
+    for (const job of [...pick.pending, ...pick.others.filter((job) => job !== undefined)]) {
       if (pendingJobs(after).includes(job)) {
         hasWithdrawn ||= this.#counting(after) === job
         after = this.#withdrawn(after, job)
         outcomes.set(job, 'cancelled')
-      } else if (job === pick.other || job === after.latest) {
+      } else if (pick.others.includes(job) || job === after.latest) {
         outcomes.set(job, hasEnded(after, job) ? 'ended' : has(after, job, 'running') ? 'running' : 'cancelled')
         after = stopped(after, job)
       }
@@ -234,7 +248,9 @@ class Model {
 
   #withdrawn(state: State, job: number): State {
     const after = removed(state, job)
-    return this.#counting(state) === job ? { ...marked(after, job, 'cancelled'), latest: job } : after
+    return this.#counting(state) === job
+      ? { ...marked(after, job, 'cancelled'), latest: job, earlier: state.earlier ?? state.latest }
+      : after
   }
 
   #ended(state: State, job: number, mark: 'done' | 'failed'): State {
