@@ -28,6 +28,9 @@ interface LetterOptions {
   readonly makeRoom: () => Promise<boolean>
 }
 
+/** A job's timestamp is of its producer's clock, and a letter's of a worker's. */
+const maxClockSkewMs = 60_000
+
 /** Writes dead letters in the broker's format. An acknowledgement has no room for the error's text. */
 export class DeadLetterWriter {
   readonly #cluster: Cluster
@@ -69,7 +72,7 @@ export class DeadLetterWriter {
     const { partitions } = await this.#cluster.topic(topic)
     const place = { topic, partition: job.partition % partitions.length }
     // A worker may not read letters. But if none is as new as the job, a crash adds no record that an alert would count.
-    const newer = await listOffsets(this.#cluster, [place], BigInt(Math.max(0, job.timestamp)))
+    const newer = await listOffsets(this.#cluster, [place], BigInt(Math.max(0, job.timestamp - maxClockSkewMs)))
     if ((newer.get(partitionName(place)) ?? -1) < 0) return
     const letter = deadLetterOf(job, groupId, job.deliveryCount, { message: '', stack: undefined })
     const forms = [letter, withoutCopy(letter)].map((each) => ({

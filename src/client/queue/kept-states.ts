@@ -180,6 +180,9 @@ export class KeptState {
   /** Resolves with the record that says that the job must not run, if there is one. */
   async #announce(): Promise<'done' | 'cancel' | undefined> {
     const written = [...this.#freeing('started'), ...this.#state('run', { state: 'running' })]
+    // The last worker may have died between storing a failure and its acknowledgement. The job has not failed while it runs.
+    if (this.isTracked && this.#delivery.facts!.crashCount > 0)
+      written.push({ key: keptKey(this.#nameOf('failed')), value: null })
     if (written.length === 0) {
       // A missing permission must show before the handler runs, or the job would run again and again.
       if (!this.#store.isWritable) await this.#store.records.probe()

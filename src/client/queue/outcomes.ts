@@ -12,7 +12,7 @@ import type { KeptState } from './kept-states.ts'
 import type { Job, RetryOptions } from './types.ts'
 
 interface OutcomeParts {
-  readonly platform: Pick<Platform, 'random' | 'timers'>
+  readonly platform: Pick<Platform, 'clock' | 'random' | 'timers'>
   readonly options: RetryOptions
   readonly consumer: Pick<ShareConsumer, 'setExtraCapacity'>
   readonly intake: Intake
@@ -44,7 +44,8 @@ export class Outcomes {
       // A rejection shows a working handler too.
       intake.onSuccess()
       if (end.outcome === 'reject') return await this.#fail(delivery, job, end.failure, 'reject', kept)
-      if (mayHaveLetter(delivery)) await this.#withdrawLetter(job)
+      // A handler that was paused beyond its lock may succeed after another has failed.
+      if (mayHaveLetter(delivery) || delivery.hasExpired(platform.clock.monotonic())) await this.#withdrawLetter(job)
       if (kept === undefined || (await kept.storeDone(end.result))) delivery.settle('done')
       return
     }
@@ -125,7 +126,7 @@ export class Outcomes {
 
   async #withdrawLetter(job: Job): Promise<void> {
     await this.deadLetters?.withdraw(job).catch((cause: unknown) => {
-      const text = `Job ${jobName(job)} has run again after a crash, and may still be listed as failed: ${messageOf(queueErrorOf(cause))}`
+      const text = `Job ${jobName(job)} has run twice, and may still be listed as failed: ${messageOf(queueErrorOf(cause))}`
       this.#parts.report(new QueueError('DEAD_LETTER_FAILED', text, { cause }), job)
     })
   }
@@ -142,6 +143,8 @@ export class Outcomes {
     if (storesFailure && !(await this.#holdsLock(delivery))) return delivery.settle('release')
     if (kept !== undefined && !(await kept.storeFailed(failure))) return
     if (this.deadLetters === undefined) return delivery.settle(otherwise)
+    // That write may have waited through an outage.
+    if (kept !== undefined && !(await this.#holdsLock(delivery))) return delivery.settle('release')
     try {
       const isWhole = await this.deadLetters.write(job, failure)
       delivery.settle('failed')

@@ -12,6 +12,7 @@ export type Renewal = 'renewed' | 'rejected' | 'lost'
 interface DeliveryLock {
   settle(outcome: Outcome, delayMs: number): void
   renew(): Promise<Renewal>
+  expiresAtMs(): number
 }
 
 /** The facts about a job that only Rookery tells. */
@@ -78,6 +79,11 @@ export class Delivery {
     this.topicId = topicId
     this.deliveryCount = deliveryCount
     this.#lock = lock
+  }
+
+  /** By this process's clock. The broker may still hold the lock, as after an outage. */
+  hasExpired(nowMs: number): boolean {
+    return this.#lock.expiresAtMs() <= nowMs
   }
 
   /** Renews the lock with a request that is sent after this call. This process may have been paused since the last one. */

@@ -9,6 +9,7 @@ import {
 } from '../../../../src/client/engine/index.ts'
 import { DeadLetterWriter } from '../../../../src/client/queue/dead-letter-writer.ts'
 import type { JobHandler } from '../../../../src/client/queue/index.ts'
+import { KeptState } from '../../../../src/client/queue/kept-states.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { sleep } from '../../simulator/node/world.ts'
@@ -60,6 +61,53 @@ describe('a failure', () => {
     await start(() => undefined)
     await simulation.runFor(5000)
     expect([stage.calls.length, await failedCount(stage)]).toEqual([2, 0])
+  })
+
+  test('leaves the list if a worker that was paused succeeds afterwards', async () => {
+    const stage = await setUp(1)
+    const { simulation, start, calls } = stage
+    await start(() => sleepOn(stage, 'ann', 20_000), {}, 'ann')
+    await simulation.runUntil(() => calls.length === 1)
+    simulation.host('ann').pause()
+    await start((job) => job.reject('Down'), {}, 'bob')
+    await simulation.runFor(40_000)
+    expect(await failedCount(stage)).toBe(1)
+    simulation.host('ann').resume()
+    await simulation.runFor(5000)
+    expect(await failedCount(stage)).toBe(0)
+  })
+
+  test('gets no letter from a worker that lost its lock while it stored the state', async () => {
+    const stage = await setUp(0)
+    const { simulation, start, calls } = stage
+    await simulation.run((await openTracked(stage)).add('mail'))
+    using _ = replacing(KeptState, 'storeFailed', async (storeFailed, args) => {
+      simulation.network.partition(['ann'], ['s1'])
+      return await storeFailed(...args)
+    })
+    await start((job) => job.reject('Down'), {}, 'ann')
+    await simulation.runUntil(() => calls.length === 1)
+    await start(() => undefined, {}, 'bob')
+    await simulation.runFor(40_000)
+    simulation.network.healAll()
+    await simulation.runFor(40_000)
+    expect([calls.length, await failedCount(stage)]).toEqual([2, 0])
+  })
+
+  test('no longer reads as one once the job runs again after a crash', async () => {
+    const stage = await setUp(0)
+    const { simulation, start } = stage
+    const tracked = await openTracked(stage)
+    const { id } = await simulation.run(tracked.add('mail'))
+    {
+      using _ = replacing(DeadLetterWriter, 'write', forever)
+      await start((job) => job.reject('Down'), {}, 'ann')
+      await simulation.runFor(2000)
+    }
+    simulation.host('ann').kill()
+    await start((job) => job.retryAfter(3_600_000))
+    await simulation.runFor(5000)
+    expect(await simulation.run(tracked.get(id!))).toMatchObject({ state: 'scheduled' })
   })
 
   test('that never was adds nothing to the dead-letter topic after a crash', async () => {
