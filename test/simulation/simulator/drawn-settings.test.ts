@@ -8,6 +8,8 @@ import { Server } from './node/server.ts'
 import { runSwarm } from './swarm/run.ts'
 
 const seedCount = 60
+/** It only lets a node with ACLs start. */
+const openListenerKey = 'allow.open.controller.listener'
 /** A key may differ from its default in at most this part of the seeds. */
 const maxShare = 0.8
 
@@ -41,10 +43,9 @@ async function changedKeysOf(run: () => Promise<unknown>): Promise<string[]> {
     throw new Error('The settings are known')
   })
   await run().catch(() => undefined)
-  const { entries } = parseConfig({ overrides: await started.promise })
-  return [...entries].flatMap(([key, { staticText, defaultText }]) =>
-    (staticText ?? defaultText) === defaultText ? [] : key,
-  )
+  const { entries } = parseConfig({ overrides: [`${openListenerKey}=true`, ...(await started.promise)] })
+  const keys = [...entries].filter(([key]) => key !== openListenerKey)
+  return keys.flatMap(([key, { staticText, defaultText }]) => ((staticText ?? defaultText) === defaultText ? [] : key))
 }
 
 test.each([

@@ -7,7 +7,9 @@ const segment = '/data/orders-0/00000000000000000000.log'
 
 /** Brokers 2, 3 and 4 have one record. Node 1 is a separate controller, so that any broker may die. */
 async function started(settings: string[] = []): Promise<HandRunCluster> {
-  const cluster = await HandRunCluster.start({ brokerIds: [2, 3, 4], voterIds: [1], settings })
+  // As in the reports, which are of Kafka, a leader takes writes alone.
+  const all = ['min.insync.replicas=1', ...settings]
+  const cluster = await HandRunCluster.start({ brokerIds: [2, 3, 4], voterIds: [1], settings: all })
   await cluster.createTopic('orders')
   return cluster
 }

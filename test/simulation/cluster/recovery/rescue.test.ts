@@ -11,6 +11,7 @@ import { contentOf } from '../bad-disks/damage.ts'
 const epoch = 2 ** 24
 const limit = { timeoutMs: 20_000 }
 const fixedVoters = ['controller.quorum.bootstrap.servers=', 'controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093']
+const writesAlone = ['min.insync.replicas=1']
 
 async function started(options: HandRunOptions = {}): Promise<HandRunCluster> {
   const cluster = await HandRunCluster.start(options)
@@ -170,7 +171,7 @@ test('a rejoin before the rescue loses nothing', async () => {
 })
 
 test('a second rescue is refused beside the first, and otherwise has other leader epochs and can rejoin', async () => {
-  const cluster = await started()
+  const cluster = await started({ settings: writesAlone })
   cluster.kill([1, 2])
   lose(cluster, [3])
   await cluster.rescue(1)
@@ -199,7 +200,7 @@ test('a second rescue is refused beside the first, and otherwise has other leade
 })
 
 test('after an undo, the old quorum passes the leader epochs of the rescue in a few entries', async () => {
-  const cluster = await started()
+  const cluster = await started({ settings: writesAlone })
   cluster.kill([1, 2, 3])
   await cluster.rescue(1)
   await cluster.serve([1])

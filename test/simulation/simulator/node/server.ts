@@ -30,7 +30,8 @@ const messages = await loadNodeMessages()
 /** The options of a silent node on a simulated machine. */
 export function simulatedNode(platform: Platform, overrides: readonly string[]) {
   const loadPeerServices = () => Promise.resolve({ network: createSocketRpc(platform), messages })
-  const config = parseConfig({ overrides })
+  // Its controller listener has no login, also in the tests of ACLs.
+  const config = parseConfig({ overrides: ['allow.open.controller.listener=true', ...overrides] })
   return { config, platform, logger: silentLogger, loadPeerServices, openRaftStorage: openSimulatedRaftStorage }
 }
 

@@ -9,7 +9,6 @@ import { type Stage, setOnce } from './stage.ts'
 export const adminSettings = [
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users=User:ANONYMOUS',
-  'allow.open.controller.listener=true',
 ]
 
 /** Something that an admin adds and removes. Both resolve with true if the cluster has confirmed the new state. */
