@@ -155,6 +155,7 @@ interface TopicDetails {
   })[]
   /** Of all replicas on brokers that respond. */
   readonly diskBytes: number
+  readonly isEachMeasured: boolean
 }
 
 export async function topic(input: Input, context: CallContext): Promise<TopicDetails> {
@@ -171,5 +172,8 @@ export async function topic(input: Input, context: CallContext): Promise<TopicDe
       adding: image.partitions[each.partition]?.addingReplicas ?? [],
     })),
     diskBytes: sizes.onDisk(name),
+    isEachMeasured: image.partitions.every(({ partition, replicas }) =>
+      replicas.every((id) => sizes.on(name, partition, id) !== undefined),
+    ),
   }
 }

@@ -6,7 +6,7 @@ import { currentOf } from './certainty.ts'
 import { TrafficCharts } from './chart.tsx'
 import { numberText, sentences, sizeText } from './format.ts'
 import { Abilities } from './login.tsx'
-import { bytesOf, diskCell, Nodes, nodeStatesOf, usedShare } from './nodes.tsx'
+import { diskCell, Nodes, nodeStatesOf, onDiskText, usedShare } from './nodes.tsx'
 import { Badge, Facts, Heading, Loaded, Problem, Tabs } from './parts.tsx'
 import { Settings } from './settings.tsx'
 import { Table } from './table.tsx'
@@ -45,7 +45,7 @@ export function ClusterScreen() {
                 'Brokers up': present ? states.filter(({ isUp }) => isUp).length : '–',
                 'Topics, with internal ones': numberText(cluster.partitions.topics),
                 'Their partitions': numberText(cluster.partitions.partitions),
-                'On disk': sizeText(bytesOf(directories)),
+                'On disk': onDiskText(states, directories),
               }}
             />
             <h2>Nodes</h2>

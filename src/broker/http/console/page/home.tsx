@@ -8,7 +8,7 @@ import { TrafficCharts } from './chart.tsx'
 import { briefList, durationText, numberText, rateText, sentences, sizeText, visible } from './format.ts'
 import { groupLink, lagCell, StallMark } from './groups.tsx'
 import { countText } from './job-counts.ts'
-import { bytesOf, type NodeState, Nodes, nodeStatesOf } from './nodes.tsx'
+import { type NodeState, Nodes, nodeStatesOf, onDiskText } from './nodes.tsx'
 import { Facts, Heading, Loaded, Problem, Prose } from './parts.tsx'
 import { marksOf, QueueName } from './queues.tsx'
 import { Table } from './table.tsx'
@@ -44,7 +44,7 @@ export function HomeScreen() {
       />
       {home.data && (
         <>
-          <Figures {...home.data} states={states} diskBytes={bytesOf(directories)} />
+          <Figures {...home.data} states={states} onDisk={onDiskText(states, directories)} />
           {isBroker && <TrafficCharts />}
           <div class="panels">
             {isBroker && (
@@ -163,9 +163,9 @@ function Verdict({ tone, title, text }: { tone: 'good' | 'warn' | 'bad' | 'plain
   )
 }
 
-type FiguresProps = Answers['home'] & { readonly states: readonly NodeState[]; readonly diskBytes: number | null }
+type FiguresProps = Answers['home'] & { readonly states: readonly NodeState[]; readonly onDisk: string }
 
-function Figures({ brokers, states, budgetRatio, diskBytes, ...home }: FiguresProps) {
+function Figures({ brokers, states, budgetRatio, onDisk, ...home }: FiguresProps) {
   const own = states.filter((state) => brokers.some(({ id }) => id === state.id))
   const upCount = own.some(({ isUp }) => isUp === null) ? null : own.filter(({ isUp }) => isUp).length
   return (
@@ -178,7 +178,7 @@ function Figures({ brokers, states, budgetRatio, diskBytes, ...home }: FiguresPr
         ),
         Topics: <Count own={home.topicCount} internal={home.internalTopicCount} />,
         Partitions: <Count own={home.partitionCount} internal={home.internalPartitionCount} />,
-        'On disk': sizeText(diskBytes),
+        'On disk': onDisk,
         [`Memory of node ${home.nodeId}`]: (
           <>
             {sizeText(home.residentBytes)}

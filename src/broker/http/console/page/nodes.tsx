@@ -83,7 +83,13 @@ export function Nodes({ states, addresses, directories = [], isBrief }: NodesPro
   return <Table label="Nodes" rows={rows} columns={shown} />
 }
 
-export function bytesOf(directories: readonly Directory[] = []): number | null {
+/** The sum over all nodes. It lacks those that are down, or have not told their disks. */
+export function onDiskText(states: readonly NodeState[], directories: readonly Directory[] = []): string {
+  const isWhole = states.every(({ id }) => directories.some(({ brokerId }) => brokerId === id))
+  return (isWhole || directories.length === 0 ? '' : 'At least ') + sizeText(bytesOf(directories))
+}
+
+function bytesOf(directories: readonly Directory[] = []): number | null {
   return directories.length === 0 ? null : directories.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 

@@ -19,7 +19,7 @@ export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
     <>
       <TopicHeading topic={topic} tab="overview" />
       <Loaded from={polled}>
-        {({ partitions, diskBytes }) => {
+        {({ partitions, diskBytes, isEachMeasured }) => {
           const { messages, bytes } = totalsOf(partitions)
           const remoteBytes = partitions.reduce((sum, each) => sum + (each.remoteBytes ?? 0), 0)
           return (
@@ -30,7 +30,7 @@ export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
                   ...(isTiered(partitions)
                     ? { 'Local size': sizeText(bytes), 'Remote size': sizeText(remoteBytes) }
                     : { Size: sizeText(bytes) }),
-                  'All replicas on disk': sizeText(diskBytes),
+                  'All replicas on disk': (isEachMeasured ? '' : 'At least ') + sizeText(diskBytes),
                   Partitions: numberText(partitions.length),
                   Replicas: partitions[0] && partitions[0].replicas.length - partitions[0].adding.length,
                 }}

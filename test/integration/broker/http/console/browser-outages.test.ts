@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { createTopics } from '../../../../../src/client/engine/index.ts'
 import { work } from '../../../../../src/queue.ts'
 import { until } from '../../../../support/condition.ts'
@@ -71,6 +71,7 @@ describeWithPeer('chromium', 'the console in a browser during an outage', () => 
     const tabs = new Map<string, Page>()
     for (const screen of screens) {
       const tab = await page.context().newPage()
+      onTestFinished(() => tab.close())
       tabs.set(screen, tab)
       await tab.goto(`${url}#/${screen}?${params}${ownParams[screen] ?? ''}`)
       await shows(/^(?!.*Loading…)./, tab.getByRole('main'))
@@ -84,11 +85,15 @@ describeWithPeer('chromium', 'the console in a browser during an outage', () => 
     }
     await expectClaims()
 
+    onTestFinished(() => cluster.node(1).program.kill('SIGCONT'))
     cluster.node(1).program.kill('SIGSTOP')
     for (const [screen, tab] of tabs) {
       // No claim may outlast the banner even for a moment, so this is not polled.
       await shows('This node does not respond', tab.getByRole('alert').first())
-      expect([...(await claimsOf(tab)), ...(await tab.locator('main .good').allInnerTexts())], screen).toEqual([])
+      expect(
+        [...(await claimsOf(tab)), ...(await tab.locator('.badge.good, .verdict.good').allInnerTexts())],
+        screen,
+      ).toEqual([])
     }
     await shows("The cluster's health is not known", main('home'))
     cluster.node(1).program.kill('SIGCONT')
@@ -99,8 +104,9 @@ describeWithPeer('chromium', 'the console in a browser during an outage', () => 
       await shows(/Node 3 is down.* offline/, tab.getByRole('main'))
       await expect.poll(() => claimsOf(tab), { ...longWait, message: screen }).toEqual([])
     }
+    await shows('On disk At least', main('cluster'))
+    await shows('All replicas on disk At least', main('overview'))
     await shows(/Node 3 127\.0\.0\.1:\d+ Down/, main('home'))
-    await Promise.all([...tabs.values()].map((tab) => tab.close()))
   }, 300_000)
 
   test('a search that has left out an offline partition goes on saying so, and its tail shows no old message as new', async () => {
