@@ -2,7 +2,14 @@
  * The effect of a reset on a share group. Its start offset does not tell that: if job 0 waits for a retry and jobs 1 to 9 are
  * done, the start offset is 0, and a reset to 1 skips one job and runs nine again.
  */
-import type { Cluster, GroupDescription, OffsetReset, Range } from '../../../../client/engine/index.ts'
+import {
+  type Cluster,
+  earliest,
+  type GroupDescription,
+  listOffsets,
+  type OffsetReset,
+  type Range,
+} from '../../../../client/engine/index.ts'
 import { askLeaders, headerOf } from '../../../../client/jobs/index.ts'
 import { partitionName } from '../../../../foundation/base/index.ts'
 import { jobHeaders, jobListLimits } from '../../../../foundation/jobs/index.ts'
@@ -27,12 +34,15 @@ export async function withJobEffects<Reset extends OffsetReset>(
   groupId: string,
   resets: readonly Reset[],
   offsets: GroupDescription['offsets'],
-): Promise<(Reset & { readonly jobs: JobEffect | undefined })[]> {
+): Promise<(Reset & { readonly jobs: JobEffect })[]> {
   const lags = new Map(offsets.map((each) => [partitionName(each), each.lag]))
   const endMs = platform.clock.monotonic() + maxReadMs
-  const effectOf = async (reset: OffsetReset): Promise<JobEffect | undefined> => {
+  const effectOf = async (reset: OffsetReset): Promise<JobEffect> => {
     const { committedOffset: startOffset, newOffset, lag: countAfter } = reset
-    if (startOffset === null) return undefined
+    if (startOffset === null) {
+      const firstOffset = (await listOffsets(cluster, [reset], earliest)).get(partitionName(reset))!
+      return { skipped: Math.max(0, newOffset - firstOffset), repeated: 0, isExact: false }
+    }
     const passed = Math.max(0, newOffset - startOffset)
     const unfinished = lags.get(partitionName(reset)) ?? null
     if (unfinished === null) return { skipped: passed, repeated: countAfter, isExact: false }

@@ -65,17 +65,25 @@ export async function registerSchema(
 
 /**
  * Deletes one version, or without `version` the subject. Only what is soft-deleted can be deleted permanently.
- * `lastVersion` is the subject's highest version that the visitor has seen.
+ * `lastVersion` is the subject's highest version that the visitor has seen. `shownVersion` had the schema `shownId`: a subject
+ * that is deleted and registered again repeats its versions.
  */
 export async function deleteSchema(input: Input, context: CallContext): Promise<object> {
   const version = input.has('version') ? input.number('version') : undefined
   const permanent = input.flag('permanent')
   const request = await registryOf(input, context)
-  if (input.has('lastVersion')) {
-    const last = (await currentSchemas(context)).state.versions(input.text('subject')).at(-1)?.version ?? 0
-    if (last > input.number('lastVersion')) {
-      throw new UsageError(`Version ${last} was registered meanwhile, so nothing was deleted`)
-    }
+  const versions = (await currentSchemas(context)).state.versions(input.text('subject'))
+  const last = versions.at(-1)?.version ?? 0
+  if (input.has('lastVersion') && last > input.number('lastVersion')) {
+    throw new UsageError(`Version ${last} was registered meanwhile, so nothing was deleted`)
+  }
+  const shown = input.has('shownId')
+    ? versions.find((each) => each.version === input.number('shownVersion'))
+    : undefined
+  if (input.has('shownId') && shown?.id !== input.number('shownId')) {
+    throw new UsageError(
+      `Version ${input.number('shownVersion')} is no longer the schema that was shown, so nothing was deleted`,
+    )
   }
   const path = subjectPath(input) + (version === undefined ? '' : `/versions/${version}`)
   await request('DELETE', `${path}?permanent=${permanent}`)

@@ -212,11 +212,12 @@ function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 're
   const isOnCluster = (permission: Acl['permission']) => (acl: Acl) =>
     acl.resourceType === 'cluster' && acl.permission === permission
   const remaining = after.find((other) => !add.includes(other) && remove.some((acl) => implies(other, acl)))
-  const denial = after.find((other) =>
-    add.some((acl) => acl.permission === 'allow' && implies(other, { ...acl, permission: 'deny' })),
-  )
+  const allowed = add.filter(({ permission }) => permission === 'allow')
+  const fullDenial = after.find((other) => allowed.some((acl) => implies(other, { ...acl, permission: 'deny' })))
+  const denial = fullDenial ?? after.find((other) => allowed.some((acl) => mayDeny(other, acl)))
   const warnings = [
-    denial && `A Deny overrides an Allow, so this one still blocks it: ${aclText(denial)}.`,
+    denial &&
+      `A Deny overrides an Allow, so this one ${fullDenial ? 'still blocks it' : 'may block it, or a part of it'}: ${aclText(denial)}.`,
     remaining && `Another ACL still has the same effect: ${aclText(remaining)}.`,
     closed &&
       `Without an ACL, everyone may use ${resourceText(closed)}. After this change, only super users and those whom an ACL allows may.`,
@@ -257,6 +258,19 @@ function implies(outer: Acl, inner: Acl): boolean {
     ['all', inner.operation].includes(outer.operation) &&
     ['*', inner.host].includes(outer.host) &&
     covers(outer, inner)
+  )
+}
+
+/** Whether `other` may deny a part of what `acl` allows. Clients need describe for the other operations too. */
+function mayDeny(other: Acl, acl: Acl): boolean {
+  const meet = (field: 'principal' | 'operation' | 'host', any: RegExp) =>
+    other[field] === acl[field] || any.test(other[field]) || any.test(acl[field])
+  return (
+    other.permission === 'deny' &&
+    meet('principal', /^User:\*$/) &&
+    (meet('operation', /^all$/) || other.operation === 'describe') &&
+    meet('host', /[*/]/) &&
+    (covers(other, acl) || covers(acl, other))
   )
 }
 

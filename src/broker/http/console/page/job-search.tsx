@@ -77,12 +77,9 @@ export function FoundJobs({ of, id }: { of: Params; id: string }) {
                 cell: ({ state, open, failed, ...job }) =>
                   failed ? (
                     <FailedActions jobs={[failed]} />
-                  ) : state === 'waiting' &&
-                    job.attempt !== null &&
-                    job.id !== null &&
-                    !(open && of.group !== undefined) ? (
+                  ) : job.token !== undefined && job.id !== null && !(open && of.group !== undefined) ? (
                     <Action label="Cancel" name={`Cancel ${visible(job.id)}`} tone="small">
-                      <CancelById topic={job.topic} id={job.id} />
+                      <CancelById topic={job.topic} id={job.id} token={job.token} />
                     </Action>
                   ) : (
                     open &&

@@ -24,6 +24,8 @@ export function MessagesScreen({ params }: { params: Params }) {
   const { topic = '' } = params
   const read = useMemo(() => readSearch(params), [params.from, params.partition])
   const [round, setRound] = useState(0)
+  // The list is not polled, so it may be of a topic that is long gone.
+  const [topicId, setTopicId] = useState<string>()
   const from = 'error' in read ? params.from : read.from?.text
   useLayoutEffect(() => {
     // A link must mean the same to everybody, so the address gets the time with its zone.
@@ -31,13 +33,17 @@ export function MessagesScreen({ params }: { params: Params }) {
   }, [from, params.from])
   return (
     <>
-      <TopicHeading topic={topic} tab="messages">
+      <TopicHeading topic={topic} topicId={topicId} tab="messages">
         <Action label="New message" tone="primary">
-          <SendDialog start={{ topic, value: '' }} />
+          <SendDialog start={{ topic, topicId, value: '' }} />
         </Action>
       </TopicHeading>
       <SearchForm params={params} onRepeat={() => setRound(round + 1)} />
-      {'error' in read ? <Problem text={read.error} /> : <Results params={params} search={read} round={round} />}
+      {'error' in read ? (
+        <Problem text={read.error} />
+      ) : (
+        <Results params={params} search={read} round={round} onTopic={setTopicId} />
+      )}
     </>
   )
 }
@@ -58,9 +64,10 @@ interface ResultsProps {
   readonly search: Exclude<ReturnType<typeof readSearch>, { readonly error: string }>
   /** Rises when the same search is asked for again. */
   readonly round: number
+  onTopic(topicId: string | undefined): void
 }
 
-function Results({ params, search: { from, partition }, round }: ResultsProps) {
+function Results({ params, search: { from, partition }, round, onTopic }: ResultsProps) {
   const { topic = '', text, key, header, where } = params
   const isFiltered = Boolean(where || text || key || header)
   const [isLive, setLive] = useState(false)
@@ -69,6 +76,7 @@ function Results({ params, search: { from, partition }, round }: ResultsProps) {
   const uncommitted = Boolean(params.uncommitted)
   const query = { topic, text, key, header, where, columns, from: from?.text, partition, uncommitted, round }
   const feed = useFeed(query, isLive && !from)
+  useLayoutEffect(() => onTopic(feed.topicId), [feed.topicId])
   const { error, isRunning, run } = useAction()
   const isComplete = useContext(Certainty).isComplete && feed.error === undefined && feed.leftOut.length === 0
   const unreadable = feed.unreadable.filter((each) => !feed.leftOut.includes(each))

@@ -120,7 +120,6 @@ export function ResetDialog({ group: shown }: { group: Group }) {
 }
 
 function effectOf({ committedOffset, newOffset, deletedCount, jobs }: Preview['resets'][number]): string {
-  if (committedOffset === null) return 'First commit'
   if (jobs !== undefined) {
     const { skipped, repeated, isExact } = jobs
     const effects = [
@@ -129,6 +128,7 @@ function effectOf({ committedOffset, newOffset, deletedCount, jobs }: Preview['r
     ]
     return effects.flatMap((text) => (text ? (isExact ? text : `Up to ${text}`) : [])).join('. ') || 'None'
   }
+  if (committedOffset === null) return 'First commit'
   const step = newOffset - committedOffset - deletedCount
   if (step === 0) return 'None'
   return step > 0 ? `Skips ${numberText(step)}` : `Reads ${numberText(-step)} again`

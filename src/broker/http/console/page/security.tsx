@@ -157,7 +157,7 @@ export function AclsScreen({ params: { filter = '', user = '' } }: { params: Par
       <Loaded from={polled}>
         {({ rows, allowsByDefault }) =>
           rows === null ? (
-            <p class="card empty">
+            <p class="card padded">
               <Prose text="ACLs are off, so every client may do everything. `authorizer.class.name` turns them on." />
             </p>
           ) : (

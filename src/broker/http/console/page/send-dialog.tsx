@@ -10,7 +10,7 @@ import { typeTitles } from './schema-dialog.tsx'
 import { useShownTopic } from './shown-topic.ts'
 
 type Part = 'key' | 'value'
-type Start = Partial<Message> & { readonly topic: string }
+type Start = Partial<Message> & { readonly topic: string; readonly topicId?: string | undefined }
 
 const headerEncodings = Object.entries({ text: 'Text', base64: 'Base64', null: 'Null' })
 const partEncodings = headerEncodings.toSpliced(1, 0, ['schema', 'Schema'])
@@ -38,7 +38,7 @@ function titleOf({ decoded }: Start, part: Part): string | undefined {
 export function SendDialog({ start }: { start: Start }) {
   const [topicText, setTopic] = useState(start.topic)
   const topic = topicText.trim()
-  const { target, changed } = useShownTopic(topic)
+  const { target, changed } = useShownTopic(topic, topic === start.topic ? start.topicId : undefined)
   const key = usePart(start, 'key', topic)
   const value = usePart(start, 'value', topic)
   const [typedPartition, setPartition] = useState<string>()
@@ -204,7 +204,7 @@ function usePart(start: Start, part: Part, topic: string) {
               type="button"
               aria-label={`Insert an example ${part}`}
               disabled={!found}
-              onClick={() => edit({ text: indentedJson(found!.json) })}
+              onClick={() => onChange({ ...draft, text: indentedJson(found!.json), original: undefined })}
             >
               Insert an example
             </button>

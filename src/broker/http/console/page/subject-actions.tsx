@@ -95,9 +95,16 @@ function DeleteDialog({ found, isWhole }: Props & { isWhole: boolean }) {
   const now = answer === undefined || answer.isLoading ? found : answer.found
   const hasChanged = isWhole
     ? now?.liveCount !== liveCount || now.lastVersion !== lastVersion
-    : now?.shown.isDeleted !== shown.isDeleted
+    : now?.shown.isDeleted !== shown.isDeleted || now.shown.id !== id
   const remove = async (change: Change) => {
-    await change('deleteSchema', { subject, permanent, ...(isWhole ? { lastVersion } : { version }), ...login })
+    await change('deleteSchema', {
+      subject,
+      permanent,
+      shownVersion: version,
+      shownId: id,
+      ...(isWhole ? { lastVersion } : { version }),
+      ...login,
+    })
     const note = `Deleted ${what} of ${visible(subject)}${permanent ? ' permanently' : ''}`
     if (!permanent) return note
     return { note, address: isWhole || versions.total === 1 ? link('schemas') : link('schema', { subject }) }

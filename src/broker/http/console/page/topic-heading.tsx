@@ -16,22 +16,27 @@ const tabs = {
   settings: 'Settings',
 }
 
-interface Props {
+interface Shown {
   readonly topic: string
+  /** The id of the topic whose data the screen shows. */
+  readonly topicId?: string | undefined
+}
+
+interface Props extends Shown {
   readonly tab: keyof typeof tabs
   readonly children?: ComponentChildren
 }
 
-export function TopicHeading({ topic, tab, children }: Props) {
+export function TopicHeading({ topic, topicId, tab, children }: Props) {
   return (
     <>
       <Heading kind="Topic" title={topic}>
         {children}
         <Action label="Empty" name="Empty topic">
-          <EmptyTopic topic={topic} />
+          <EmptyTopic topic={topic} topicId={topicId} />
         </Action>
         <Action label="Delete" name="Delete topic" tone="danger">
-          <DeleteTopic topic={topic} />
+          <DeleteTopic topic={topic} topicId={topicId} />
         </Action>
       </Heading>
       <Tabs label="Topic" tabs={tabs} current={tab} params={{ topic }} />
@@ -54,8 +59,8 @@ export function messageCountOf({ firstOffset, endOffset }: Answers['topic']['par
 }
 
 /** The first answer about a topic, which a dialog shows and acts on. `fate` is that of the messages that come later. */
-function useLoss(topic: string, fate: string) {
-  const identity = useShownTopic(topic)
+function useLoss({ topic, topicId }: Shown, fate: string) {
+  const identity = useShownTopic(topic, topicId)
   const now = usePolled('topic', { topic })
   const first = useRef<Polled<Answers['topic']>>(undefined)
   if (now.isCurrent) first.current ??= now
@@ -77,13 +82,16 @@ function useLoss(topic: string, fate: string) {
         This deletes{' '}
         {shown && messages !== null ? `the ${counted(messages, 'message')} (${sizeText(bytes)})` : 'all messages'} of{' '}
         <b>{topic}</b>. It cannot be undone.
+        {Boolean(messages) && (
+          <small>The count includes any transaction markers, and messages that were compacted away.</small>
+        )}
       </p>
     ),
   }
 }
 
-function EmptyTopic({ topic }: { topic: string }) {
-  const { shown, target, isLoading, isOnlyCompacted, changed, text } = useLoss(topic, 'New messages stay.')
+function EmptyTopic({ topic, topicId }: Shown) {
+  const { shown, target, isLoading, isOnlyCompacted, changed, text } = useLoss({ topic, topicId }, 'New messages stay.')
   const empty = async (change: Change) => {
     const isCounted = shown?.partitions.every(({ endOffset }) => endOffset !== null)
     const ends = isCounted ? shown?.partitions.map(({ partition, endOffset }) => ({ partition, endOffset })) : undefined
@@ -119,8 +127,8 @@ function EmptyTopic({ topic }: { topic: string }) {
   )
 }
 
-function DeleteTopic({ topic }: { topic: string }) {
-  const { target, isLoading, changed, text } = useLoss(topic, 'New messages are deleted with it.')
+function DeleteTopic({ topic, topicId }: Shown) {
+  const { target, isLoading, changed, text } = useLoss({ topic, topicId }, 'New messages are deleted with it.')
   const remove = async (change: Change) => {
     await change('deleteTopic', await target())
     return { note: `Deleted ${topic}`, address: link('topics') }

@@ -17,7 +17,7 @@ export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
   const polled = usePolled('topic', { topic })
   return (
     <>
-      <TopicHeading topic={topic} tab="overview" />
+      <TopicHeading topic={topic} topicId={polled.data?.topicId} tab="overview" />
       <Loaded from={polled}>
         {({ partitions, diskBytes, isEachMeasured }) => {
           const { messages, bytes } = totalsOf(partitions)
@@ -48,7 +48,7 @@ export function PartitionsScreen({ params: { topic = '' } }: { params: Params })
   const polled = usePolled('topic', { topic })
   return (
     <>
-      <TopicHeading topic={topic} tab="partitions">
+      <TopicHeading topic={topic} topicId={polled.data?.topicId} tab="partitions">
         {polled.data && (
           <Action label="Add partitions">
             <AddPartitions topic={topic} shown={polled.data} />

@@ -288,6 +288,8 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
       /^(?!.*applies at once).*this one still blocks it: Deny User:anna read on topics that begin with secret/,
       dialog(),
     )
+    await field('Name').fill('*')
+    await shows('may block it, or a part of it', dialog())
     await page.goto('about:blank')
   })
 

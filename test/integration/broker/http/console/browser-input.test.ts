@@ -184,6 +184,7 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await callConsole(url, 'produce', { topic: 'first', value: '{"a": 1}', valueSchema: 'first-value' })
     await page.goto(`${url}#/message?topic=first&partition=0&offset=0`)
     await button('Send again').click()
+    await button('Insert an example value').click()
     await field('Topic').fill('second')
     await button('Send').click()
     await shows('The value cannot be written with schema', dialog())

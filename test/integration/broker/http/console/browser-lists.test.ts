@@ -151,6 +151,20 @@ describeWithPeer('chromium', "the console's lists in a browser", () => {
     await shows('so this is another topic')
   })
 
+  test('Delete spares a new topic while the list still shows the messages of the old one', async () => {
+    await create('stale')
+    await write(broker, 'stale', [{ value: 'junk' }])
+    await page.goto(`${url}#/messages?topic=stale`)
+    await shows('null junk')
+    await callConsole(url, 'deleteTopic', { topic: 'stale' })
+    await create('stale')
+    await button('Delete topic').click()
+    await shows('stale was deleted and created again', dialog())
+    await field('Type the name to confirm').fill('stale')
+    await button('Delete the topic').click()
+    await shows('so this is another topic', dialog())
+  })
+
   test("an uneven spread of leaders is a remark below the verdict, and the node's times are in the browser's zone", async () => {
     const remark = {
       summary: 'Node 1 leads all since 2026-01-04T03:15:00.000Z',

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type Broker, startBroker } from '../../../../../src/index.ts'
 import { openQueue, work } from '../../../../../src/queue.ts'
@@ -39,7 +40,9 @@ async function find(id: string): Promise<void> {
 describeWithPeer('chromium', "a queue's screens in a browser", () => {
   useBrowser()
   beforeAll(async () => {
-    broker = await startBroker({ topics: ['backlog', 'cleared', 'deleted', 'delayed', 'tracked', 'shared'] })
+    broker = await startBroker({
+      topics: ['backlog', 'cleared', 'deleted', 'delayed', 'tracked', 'shared', 'reused', 'renamed'],
+    })
     url = await broker.console()
   })
   afterAll(() => broker?.stop())
@@ -113,6 +116,42 @@ describeWithPeer('chromium', "a queue's screens in a browser", () => {
     await button('Reset offsets').click()
     await button('Preview').click()
     await shows(/Up to \d+ finished jobs run again/, dialog())
+  })
+
+  test('Cancel by id spares a later job with that id, and says if its job has begun', async () => {
+    await using queue = await tracked('reused')
+    const add = async () => {
+      await queue.add(1, { id: 'x', delay: 0 })
+      const tokenOf = async () => (await callConsole(url, 'findJob', { topic: 'reused', id: 'x' })).jobs.at(-1)?.token
+      await expect.poll(tokenOf, longWait).toBeDefined()
+      return { topic: 'reused', id: 'x', token: await tokenOf() }
+    }
+    const first = await add()
+    await startGroup('reused')
+    const second = await add()
+    await expect(callConsole(url, 'cancelJobById', first)).rejects.toThrow('Job x has ended meanwhile')
+    await using _worker = await work({ ...target('reused'), group: 'reused' }, ({ signal }) => once(signal, 'abort'))
+    await expect.poll(() => queue.get('x'), longWait).toMatchObject({ state: 'running' })
+    expect(await callConsole(url, 'cancelJobById', second)).toEqual({ hasBegun: true })
+  })
+
+  test('Retry asks for the group if only another one has a worker', async () => {
+    await using queue = await openQueue(target('renamed'))
+    await queue.add(1)
+    {
+      await using _old = await work({ ...target('renamed'), group: 'old' }, (job) => job.reject('no'))
+      await expect.poll(() => queue.counts('old'), longWait).toMatchObject({ failed: 1 })
+    }
+    const ran = Promise.withResolvers<void>()
+    await using _new = await work({ ...target('renamed'), group: 'new', from: 'latest' }, () => ran.resolve())
+    await page.goto(`${url}#/queue?group=old&tab=failed`)
+    await button('Retry renamed-0@0').click()
+    await button('Retry now').click()
+    await shows(/name the group that is to run it above/, dialog())
+    await field('Group that is to run it').fill('new')
+    await button('Retry now').click()
+    await shows('Retried 1 job')
+    await ran.promise
   })
 
   test('a count that is an upper bound says "up to"', async () => {

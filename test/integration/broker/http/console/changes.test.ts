@@ -74,6 +74,17 @@ test('the example of each type of schema can be sent, and a header that names a 
   expect(await broker.records('t')).toHaveLength(3)
 })
 
+test('a deletion spares a version that was registered again with another schema', async () => {
+  await using broker = await startBroker({ schemaRegistry: true })
+  const url = await broker.console()
+  const register = (fields: string) =>
+    callConsole(url, 'registerSchema', { subject: 's', type: 'AVRO', text: avroRecord(fields).schema })
+  const shown = { subject: 's', shownVersion: 1, shownId: (await register('a')).id }
+  for (const permanent of [false, true]) await callConsole(url, 'deleteSchema', { ...shown, permanent })
+  expect(await register('b')).toMatchObject({ version: 1 })
+  await expect(callConsole(url, 'deleteSchema', shown)).rejects.toThrow('no longer the schema that was shown')
+})
+
 test('schemas and ACLs are changed only with the rights of a Kafka user, on any broker', async () => {
   await using cluster = await startCluster({
     nodes: 3,

@@ -45,7 +45,7 @@ const topicPlan = fc.record({
 })
 
 /** Returns the records that are left, by offset. Markers and deletions leave gaps. */
-async function fill(topic: string, seed: number): Promise<Written[]> {
+async function fill(topic: string, seed: number, isInOrder = false): Promise<Written[]> {
   const { partitionCount, deletedCounts, runs } = (await fc.sample(topicPlan, { seed, numRuns: 1 }))[0]!
   await callConsole(url, 'createTopic', { topic, partitions: partitionCount })
   const producer = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING }).producer({
@@ -62,7 +62,7 @@ async function fill(topic: string, seed: number): Promise<Written[]> {
     const records = jitters.map((jitter, index) => ({
       partition,
       offset: ends[partition]!++,
-      timestamp: startMs + 10 * (all.length + index) + jitter + shiftMs,
+      timestamp: startMs + 10 * (all.length + index) + (isInOrder ? 0 : jitter + shiftMs),
       value: `${jitter === 0 ? 'rare' : 'plain'} ${all.length + index}`,
       isAborted: end === 'abort',
     }))
@@ -131,6 +131,27 @@ test.each(seedsOf(seriesLength(4, 40)))(
         rest = answer.rest
       } while (rest.length > 0)
       expect(left, label).toEqual([])
+    }
+  },
+)
+
+test.each(seedsOf(seriesLength(2, 10)))(
+  'with timestamps in order, a search gives the sorted scan (seed %i)',
+  async (seed) => {
+    const topic = `sorted-${seed}`
+    const committed = (await fill(topic, seed, true)).filter(({ isAborted }) => !isAborted)
+    for (const query of [{}, { text: '1' }, { from: 'beginning' }]) {
+      const found: string[] = []
+      let rest: Answers['messages']['rest'] | undefined
+      do {
+        const answer = await callConsole(url, 'messages', { topic, ...query, rest })
+        // A transaction's marker has the time of today, so a step may add the matches of a partition that seems newer.
+        const records = answer.records.slice(0, pageSize)
+        const left = committed.filter((each) => each.value.includes(query.text ?? '') && !found.includes(nameOf(each)))
+        expect(records.map(nameOf)).toEqual((query.from ? left : left.toReversed()).slice(0, pageSize).map(nameOf))
+        found.push(...answer.records.map(nameOf))
+        rest = answer.rest
+      } while (rest.length > 0)
     }
   },
 )
