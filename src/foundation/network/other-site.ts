@@ -16,7 +16,7 @@ export function otherSiteFault({
   if (origin === undefined)
     return site === undefined || site === 'none' || destination === 'document' ? undefined : rule
   if (URL.parse(origin)?.host === host) return undefined
-  return `${rule}: Origin is ${origin}, but Host is ${host}. A proxy must pass on the browser's Host header, with its port`
+  return `Host is ${host}, but Origin is ${origin}. ${rule}, so a proxy must pass on the browser's Host header, with its port`
 }
 
 /** The name in a Host header, in lower case and without the brackets of IPv6. Empty if it is invalid. */

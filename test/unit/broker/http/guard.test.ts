@@ -106,7 +106,7 @@ test("behind a proxy that replaces Host, only the page's files are served, and a
   for (const guard of [guardOf(), guardOf({ password: 'right', sessions: { has: () => true } })]) {
     expect(guard.refusal('files', visitor)).toBeUndefined()
     for (const area of ['entrance', 'console', 'metrics'] as const) {
-      expect(guard.refusal(area, visitor)?.body).toContain('Origin is http://kafka.test, but Host is 127.0.0.1:1')
+      expect(guard.refusal(area, visitor)?.body).toContain('Host is 127.0.0.1:1, but Origin is http://kafka.test')
     }
   }
 })

@@ -94,7 +94,7 @@ describeWithPeer('chromium', 'the console of three nodes behind a balancer or a 
     await visit(await serveBalancer(true, 1), 'balanced')
   })
 
-  test('behind a balancer without affinity, the page names the cause', async () => {
+  test('behind a balancer without affinity, the page names the cause', { tags: 'long' }, async () => {
     await page.goto(await serveBalancer(false, 0))
     await page.getByLabel('Password').fill(password)
     await page.keyboard.press('Enter')
@@ -140,10 +140,10 @@ describeWithPeer('chromium', 'the console of three nodes behind a balancer or a 
       )
       const origin = `http://kafka.test:${port}`
       await page.goto(origin)
-      await shows(`Origin is ${origin}, but Host is ${node}. A proxy must pass on`)
+      await shows(`Host is ${node}, but Origin is ${origin}. Cross-site requests are rejected, so a proxy must pass on`)
       for (const name of ['signIn', 'signOut']) {
         await expect(callConsole(`http://${node}/`, name as never, { password }, { origin })).rejects.toThrow(
-          '403 Cross-site',
+          '403 Host is',
         )
       }
     })
