@@ -304,7 +304,13 @@ function replacement(
   // A replacement keeps these unless it names them.
   const retentionKeys = [...builtInRetention.keys()]
   const kept = {
-    topic: [...topicStateKeys, topicKeys.schedulePaused.name, ...retentionKeys],
+    topic: [
+      ...topicStateKeys,
+      topicKeys.schedulePaused.name,
+      ...retentionKeys,
+      'min.compaction.lag.ms',
+      'delete.retention.ms',
+    ],
     broker: retentionKeys.map((key) => `log.${key}`),
     group: [],
   }[resourceType]

@@ -83,6 +83,9 @@ class Node implements AsyncDisposable {
     const names = readdirSync(folder).filter((name) => name.endsWith('.log'))
     harm(names.sort().map((name) => join(folder, name)))
     await this.#launch()
+    // A reader that meets a loading coordinator fails too, which would pass for a report of the harm.
+    const hasLoaded = () => this.admin((admin) => admin.describeGroups([topic])).then(Boolean, () => false)
+    await until(hasLoaded, 'the coordinator has loaded', timeoutMs)
   }
 
   async admin<T>(use: (admin: Admin) => Promise<T>): Promise<T> {

@@ -61,7 +61,7 @@ describe('the image', () => {
   test('runs as a user that is not root, and owns its data only', () => {
     const [user] = instructions().filter(({ name }) => name === 'USER')
     expect(user!.rest).toMatch(/^[1-9]\d*:[1-9]\d*$/)
-    expect(read('Dockerfile')).toContain(`install -d -o ${user!.rest.split(':')[0]} -g 0 -m 775 /var/lib/rookery`)
+    expect(read('Dockerfile')).toContain(`install -d -o ${user!.rest.split(':')[0]} -g 0 -m 770 /var/lib/rookery`)
     expect(statSync(join(root, 'docker/rookery')).mode & 0o111).toBe(0o111)
   })
 

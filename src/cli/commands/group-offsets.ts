@@ -55,9 +55,16 @@ function fitsLongerPartition(to: Froms, ends: readonly { readonly endOffset: num
 }
 
 function targetOf({ to, shiftBy }: ResetOptions): Froms {
+  if (isTimeInSeconds(shiftBy ?? 0))
+    throw new UsageError(`--shift-by ${shiftBy} looks like a time: use --to with a date`)
   if (shiftBy !== undefined) return { all: { kind: 'beginning' } } // as `shiftedReset` needs it
   if (to === undefined) throw new UsageError('No new offsets given: use --to or --shift-by')
-  return parseFroms('--to', to, Date.now())
+  const target = parseFroms('--to', to, Date.now())
+  const froms = 'all' in target ? [target.all] : [...target.byPartition.values()]
+  // A day allows for a clock or a time zone that differs from the producers'.
+  if (froms.some((from) => from.kind === 'time' && from.timestamp > Date.now() + 86_400_000))
+    throw new UsageError(`--to ${to} lies in the future. To skip all records, use --to latest`)
+  return target
 }
 
 function shifted(groupId: string, toBeginning: readonly OffsetReset[], count: number): OffsetReset[] {

@@ -111,12 +111,14 @@ export function checkLikelyMistakes(
   }
   for (const key of ['log.dirs', 'log.dir', 'metadata.log.dir', 'broker.rack']) {
     const setting = given.get(key)
-    if (setting?.source !== 'file' || !misread.test(setting.text.trim())) continue
-    const rule = 'a properties file has no quotes, no comments after a value, and needs \\\\ for a backslash'
+    // An override is the way to name a directory that really has such a name.
+    if (setting?.source !== 'file' && setting?.source !== 'environment') continue
+    if (!misread.test(setting.text.trim())) continue
+    const rule = 'quotes, ~, $ and a comment after a value are taken literally, and a file needs \\\\ for a backslash'
     const fault = `${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`
     if (key === 'broker.rack') warnings.push(fault)
     else {
-      const remedy = `If the node has run before, its data is in "${setting.text.trim()}". Move it before you correct the line, or name that directory with --override ${key}=…`
+      const remedy = `If the node has run before, its data is in "${setting.text.trim()}". Move it before you correct the setting, or name that directory with --override ${key}=…`
       problems.push({ key, message: `${fault}. ${remedy}` })
     }
   }
@@ -132,5 +134,5 @@ function signOfOtherBrokers(given: ReadonlyMap<string, Setting>, nodeId: number)
   return nodeId >= 2 && nodeId <= 999 ? `the id ${nodeId}` : undefined
 }
 
-/** A quoted value, a trailing comment, or a Windows path that lost its backslashes. */
-const misread = /^["']|\s#|^[A-Za-z]:[^\\/]/
+/** A quoted value, one that only a shell would expand, a trailing comment, or a Windows path that lost its backslashes. */
+const misread = /^["'~$]|\s#|#\s|^[A-Za-z]:[^\\/]/

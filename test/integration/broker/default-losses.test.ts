@@ -112,6 +112,18 @@ describe('a request that replaces all settings', () => {
     expect(await ownSettingsOf(admin, 'orders')).toEqual({ ...changed, ...(isKept && { [key]: value }) })
   })
 
+  test("keeps a compacted topic's longer delays", async () => {
+    const { admin } = await setUp()
+    const own = {
+      'cleanup.policy': 'compact',
+      'min.compaction.lag.ms': `${dayMs}`,
+      'delete.retention.ms': `${9 * dayMs}`,
+    }
+    await admin.createTopics({ topics: [{ topic: 'orders', configEntries: entriesOf(own) }] })
+    await replace(admin, 'orders', changed)
+    expect(await ownSettingsOf(admin, 'orders')).toEqual({ ...own, ...changed })
+  })
+
   test('of a broker keeps its longer retention', async () => {
     const { admin } = await setUp()
     const [id, type] = [`${(await admin.describeCluster()).brokers[0]!.nodeId}`, ConfigResourceTypes.BROKER]
@@ -201,7 +213,8 @@ test.skipIf(process.platform === 'win32')('other users of the machine cannot ent
   onTestFinished(() => rm(parent, { recursive: true }))
   const { broker } = await setUp({ storage: join(parent, 'data') })
   await broker.produce('orders', { value: 'secret' })
-  for (const path of ['data', 'data/orders-0']) expect((await stat(join(parent, path))).mode & 0o007).toBe(0)
+  for (const path of ['data', 'data/orders-0', 'data/meta.properties'])
+    expect((await stat(join(parent, path))).mode & 0o007).toBe(0)
 })
 
 test('doctor says that a secured node names no topics in its metrics', async () => {

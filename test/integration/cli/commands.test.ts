@@ -303,6 +303,8 @@ test('an offset beyond the end is told, with what a time would be', async () => 
   expect(await said(0, 'consume', 'short', '--from', '9999999', '--exit')).toContain(beyond)
   const reset = ['groups', 'reset-offsets', 'shorts', '--topic', 'short', '--to']
   expect(await said(2, ...reset, '9999999', '--execute')).toContain(beyond)
+  expect(await said(2, ...reset, '2272-01-01', '--execute')).toContain('lies in the future')
+  expect(await said(2, ...reset.slice(0, -1), '--shift-by', '1700000000')).toContain('looks like a time')
   expect(await said(2, ...reset, '20261229', '--execute')).toContain('is beyond the end')
   expect(await said(2, ...reset, '1700000000', '--execute')).toContain('write it as 2023-11-14T22:13:20.000Z')
   expect(await said(2, ...reset, '1700000000000')).toContain('write it as 2023-11-14T22:13:20.000Z')

@@ -15,11 +15,21 @@ import type { AlterConfigRequest } from '../requests.ts'
 
 type Resource = Pick<AlterConfigRequest, 'resourceType' | 'resourceName'>
 
+/** The keys that keep records from compaction, with their built-in defaults. */
+const compactionDelays = new Map([
+  ['min.compaction.lag.ms', 0],
+  ['delete.retention.ms', 86_400_000],
+])
+
 /** The settings of a topic or of brokers whose removal would delete records. */
 export function keptRetentionOf(image: MetadataImage, resource: Resource, settings: ControllerSettings) {
   const { resourceType, resourceName } = resource
   const own = image.configs.of(resourceType, resourceName)
-  return [...builtInRetention.keys()].flatMap((key) => {
+  const isCompacted = resourceType === 'topic' && own.get('cleanup.policy')?.includes('compact') === true
+  const ofCompaction = [...own].filter(
+    ([key, value]) => isCompacted && Number(value) > (compactionDelays.get(key) ?? Infinity),
+  )
+  const ofRetention = [...builtInRetention.keys()].flatMap((key) => {
     const name = resourceType === 'broker' ? `log.${key}` : key
     const value = own.get(name)
     if (value === undefined) return []
@@ -28,6 +38,7 @@ export function keptRetentionOf(image: MetadataImage, resource: Resource, settin
       inheritedValues(image, resource, key, settings).some((inherited) => removesMore(key, inherited, value))
     return isKept ? [[name, value] as const] : []
   })
+  return [...ofRetention, ...ofCompaction]
 }
 
 /** The values of a topic key that the brokers would use if the resource had none. */

@@ -16,12 +16,11 @@ export function applyImageDefaults(
   { problems, warnings }: Findings,
 ): void {
   const named = settings.get('log.dirs') ?? settings.get('log.dir')
-  if (
-    named?.source === 'file' &&
-    !elementsOf(named).every((path) => isSame(path, logDirs) || sampleDirectory.test(path))
-  ) {
+  // Other programs use KAFKA_LOG_DIR for their own logs.
+  const isOverruled = named?.source === 'file' || (named?.key === 'log.dir' && named.location !== 'KAFKA_LOG_DIR')
+  if (isOverruled && !elementsOf(named).every((path) => isSame(path, logDirs) || sampleDirectory.test(path))) {
     // Obeying the file would start a node empty that has run with it before.
-    const message = `${named.key}=${named.text} (${named.location}) would be ignored, and the records would be in ${logDirs}, which may vanish with the container. If the node has run before, move them from there first, and set ROOKERY_LOG_DIRS=${named.text}. Or name ${logDirs} in the file`
+    const message = `${named.key}=${named.text} (${named.location}) would be ignored, and the records would be in ${logDirs}, which may vanish with the container. If the node has run before, move them from there first, and set ROOKERY_LOG_DIRS=${named.text}. Or name ${logDirs} instead`
     problems.push({ key: named.key, message })
   }
   const defaults = { 'log.dirs': logDirs, ...defaultListeners(settings) }

@@ -21,6 +21,9 @@ const alwaysOnKeys: ReadonlyMap<string, string> = new Map([
   ['mirror.settings.protected', "a change of a topic's mirror.* settings needs Alter on the cluster"],
 ])
 
+/** No plug-in has such keys, and a mistyped one would leave records unprotected. */
+const guardingKeys = /^(listeners?\.name\.|log\.retention\.|authorizer\.class)/
+
 /** Reports the settings that Rookery does not declare. Returns the keys that are ignored without a warning of their own. */
 export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, findings: Findings): string[] {
   const { problems, warnings } = findings
@@ -45,7 +48,7 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
     const replacement = replacedKeys.get(key)
     // A file may configure any plug-in of Kafka. Overrides and ROOKERY_ variables are written for Rookery.
     const isOfPlugIn = () =>
-      source === 'file' && isSettingsFile && !key.startsWith('listener.name.') && intendedKeyOf(key) === undefined
+      source === 'file' && isSettingsFile && !guardingKeys.test(key) && intendedKeyOf(key) === undefined
     if (alwaysOnKeys.has(key)) {
       const message = `${key} (${location}) cannot be turned off: ${alwaysOnKeys.get(key)}. Remove the setting`
       if (!isTrue(setting.text.trim())) problems.push({ key, message })

@@ -66,13 +66,14 @@ export function resolveControllerPeers(
   )
   const refuse = (fault: string, remedy: string) => {
     if (values.allowOpenControllerListener) return
-    const acceptance = `If only trusted machines reach it, set ${accessKeys.allowOpenControllerListener.name}=true`
+    const acceptance = `If only trusted machines reach it, set ${accessKeys.allowOpenControllerListener.name}=true, or the variable ROOKERY_ALLOW_OPEN_CONTROLLER_LISTENER`
     const message = `${fault} can read and change users and ACLs. ${remedy}. ${acceptance}`
     problems.push({ key: 'listener.security.protocol.map', message })
   }
+  const allowsAnonymous = client.length > 0 && values.allowEveryoneIfNoAclFound
   // On one machine, only ACLs give a user something to gain there.
   const refuseOpen = (name: string, hosts: readonly string[]) => {
-    if (hosts.every(isLoopback) ? !(hasAcls && hasUsers) : !(hasAcls || hasUsers)) return
+    if (hosts.every(isLoopback) ? !(hasAcls && hasUsers) : !(hasUsers || (hasAcls && !allowsAnonymous))) return
     const remedy = `Give it a login, or map it to SSL and set ${keyOf(name, 'ssl.client.auth')}=required`
     refuse(`Clients are restricted, but the listener ${name} is open: anyone who reaches its port`, remedy)
   }

@@ -39,7 +39,11 @@ export function checkUnenforced(
   const isOwn = (name: string) =>
     client.length === 0 || name === controllerSecurity?.name || client.some((each) => each.name === name)
   for (const { key, text } of given.values()) {
-    const [, listener, name = key] = /^listener\.name\.([^.]+)\.(?:[\w-]+\.(?=sasl\.))?(.*)$/.exec(key) ?? []
+    // A variable turns each _ of an unknown listener's name into a dot.
+    const [, listener, name = key] =
+      /^listener\.name\.(.+)\.(ssl\.client\.auth)$/.exec(key) ??
+      /^listener\.name\.([^.]+)\.(?:[\w-]+\.(?=sasl\.))?(.*)$/.exec(key) ??
+      []
     if (isSecured && Object.hasOwn(plugIns, name) && !plugIns[name]!.test(text.trim())) {
       const more = name.startsWith('principal')
         ? ', and map certificates to users with ssl.principal.mapping.rules'
@@ -67,7 +71,7 @@ export function checkUnenforced(
 
 /** True for a setting of a listener that decides who gets in. */
 function isRestriction(name: string, text: string): boolean {
-  if (name === 'ssl.client.auth') return text.trim() === 'required'
+  if (name === 'ssl.client.auth') return text.trim().toLowerCase() === 'required'
   return /^(ssl\.(truststore|principal|enabled|cipher)\.|sasl\.(?!.*class$)|connections\.max\.reauth|max\.connection)/.test(
     name,
   )

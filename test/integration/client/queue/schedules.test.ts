@@ -244,7 +244,7 @@ describe('a schedule topic', () => {
     await node.broker.produce('jobs.scheduled', job('a', '3600000'))
     const output = await rookery(node, 'doctor')
     expect(output).toMatch(/WARN +schedules +jobs.scheduled has no schedule.target/)
-    await rookery(node, /run `rookery (configs alter topic [^`]+)`/.exec(output)![1]!)
+    await rookery(node, `${/run `rookery (configs alter topic [^`]+)`/.exec(output)![1]} --yes`)
     expect(await rookery(node, 'doctor')).toMatch(/OK +schedules +jobs.scheduled delivers to jobs/)
   })
 })

@@ -28,6 +28,10 @@ describe('in the image, a file', () => {
     expect(parse([line], { ...env, ROOKERY_LOG_DIRS: '/data' }).logDirs).toEqual(['/data'])
   })
 
+  test('or a variable with log.dir is refused', () => {
+    expect(() => parse([], { ...env, ROOKERY_LOG_DIR: '/data' })).toThrow('would be ignored')
+  })
+
   test.each(['/tmp/kafka-logs', '/tmp/kraft-combined-logs', '/var/lib/rookery/data/'])('may name %s', (path) => {
     expect(parse([`log.dirs=${path}`], env).logDirs).toEqual(['/var/lib/rookery/data'])
   })
@@ -72,7 +76,8 @@ describe('a PLAINTEXT controller listener', () => {
 
 test.each([
   'extern.ssl.client.auth=required',
-  'ssl.ssl.client.auth=required',
+  'ssl.ssl.client.auth=REQUIRED',
+  'my.ext.ssl.client.auth=required',
   'sasl_plaintext.ssl.client.auth=required',
   'extern.ssl.truststore.location=ca.pem',
   'extern.sasl.enabled.mechanisms=SCRAM-SHA-512',
@@ -92,3 +97,17 @@ test.each([
   const { values, entries } = parse(lines)
   expect([values.httpHideNames, entries.get('http.hide.names')!.text]).toEqual([hides, `${hides}`])
 })
+
+test.each(['"/data"', '/data # volume', '/data# volume', '~/data', '$DATA/kafka'])(
+  'the data directory %s is refused in a file and in a variable, but an override may name it',
+  (path) => {
+    expect(() => parse([`log.dirs=${path}`])).toThrow('is read as')
+    expect(() => parse([], { KAFKA_LOG_DIRS: path })).toThrow('is read as')
+    expect(parseConfig({ overrides: { 'log.dirs': path } }).logDirs).toEqual([path])
+  },
+)
+
+test.each(['log.retention.days=365', 'authorizer.class=x', 'listeners.name.external.ssl.client.auth=required'])(
+  "%s is refused, and not taken for a plug-in's setting",
+  (line) => expect(() => parse(['num.partitions=2', line])).toThrow(line.split('=')[0]),
+)

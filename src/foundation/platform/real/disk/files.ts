@@ -22,6 +22,8 @@ import { checkLockedPath } from './locked-paths.ts'
 
 /** Other users of the machine must not read records. The umask decides about the group, which a container may need. */
 const directoryMode = 0o770
+/** The journal lies in the data directory itself, which the operator may have left open. */
+const fileMode = 0o660
 
 const { O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants
 const openFlags = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, direct: O_RDWR } as const
@@ -74,7 +76,7 @@ export class RealFiles implements Files {
 
   openSync(path: string, mode: OpenMode): FileHandle {
     try {
-      const fd = retryingWhileBusySync(() => fs.openSync(guarded('open', path), openFlags[mode]))
+      const fd = retryingWhileBusySync(() => fs.openSync(guarded('open', path), openFlags[mode], fileMode))
       return new RealFileHandle(path, fd, this.#blocking)
     } catch (error) {
       throw failure('open', path, error)
@@ -259,7 +261,7 @@ export class RealFiles implements Files {
 
 /** Opens a file, retrying while it is busy, or the process or system is at its open-file limit. */
 function openSoon(operation: string, path: string, flags: number): Promise<number> {
-  const open = () => call<number>(operation, path, (done) => fs.open(guarded(operation, path), flags, done))
+  const open = () => call<number>(operation, path, (done) => fs.open(guarded(operation, path), flags, fileMode, done))
   return retryingWhileBusy(open, (error) => isOutOfFiles(error) || isBusy(error))
 }
 
