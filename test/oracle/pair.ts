@@ -27,8 +27,6 @@ export const sharedConfig = {
   'log.roll.hours': 100,
   // Scenarios send records of 2023.
   'log.retention.ms': -1,
-  // Rookery keeps offsets for a year by default, and Kafka for a week.
-  'offsets.retention.minutes': 10_080,
   // Rookery flushes what it acknowledges by default, Kafka leaves that to the operating system.
   'log.flush.interval.messages': '9223372036854775807',
   'group.share.max.size': 3,

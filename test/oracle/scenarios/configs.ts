@@ -76,7 +76,7 @@ export const configScenarios: Scenarios = {
       'group.max.size',
       'group.initial.rebalance.delay.ms',
       'group.min.session.timeout.ms',
-      'offsets.retention.minutes',
+      'offsets.retention.check.interval.ms',
       'offsets.topic.num.partitions',
       'delete.topic.enable',
       'node.id',
