@@ -157,21 +157,25 @@ export class PendingRecords {
   }
 
   /**
-   * The offsets below `endOffset` of some records that don't repeat, in no order: those that are due at `nowMs`, or the others.
-   * An invalid record is never due.
+   * The lowest offsets below `endOffset` of records that don't repeat: those that are due at `nowMs`, or the others. An invalid
+   * record is never due. Neighbours in the log share batches, which are then read only once.
    */
   offsetsOf(isDue: boolean, nowMs: number, endOffset: Offset, maxCount: number): Offset[] {
     const offsets: Offset[] = []
+    let limit = endOffset
+    const trim = () => {
+      limit = offsets.sort((left, right) => left - right).splice(maxCount)[0]!
+    }
     const repeated = roles.indexOf('repeated')
     const addFrom = (slots: Iterable<number>, isValid = true) => {
       for (const slot of slots) {
-        if (offsets.length === maxCount) return
         const isMeant = (isValid && this.#dueMs[slot]! <= nowMs) === isDue && this.#roles[slot] !== repeated
-        if (isMeant && this.#offsets[slot]! < endOffset) offsets.push(this.#offsets[slot]!)
+        if (isMeant && this.#offsets[slot]! < limit && offsets.push(this.#offsets[slot]!) === 2 * maxCount) trim()
       }
     }
     for (const reason of reasons) if (reason !== 'ended') addFrom(this.#asideFor(reason), reason !== 'invalid')
     if (!isDue || this.nextDueMs <= nowMs) addFrom(this.#heap.subarray(0, this.#queuedCount))
+    if (offsets.length > maxCount) trim()
     return offsets
   }
 

@@ -53,3 +53,11 @@ test('keys that differ in one bit or in trailing zeros have different ids', () =
   // Even one word of the four tells them apart.
   for (const word of [0, 1, 2, 3]) expect(new Set(keys.map((key) => idOf(key).split(' ')[word])).size).toBe(keys.length)
 })
+
+test('offsetsOf gives the lowest offsets of the due records or of the others, without those that repeat', () => {
+  const records = new PendingRecords()
+  for (let offset = 0; offset < 20; offset++)
+    records.set(Buffer.from(`${offset}`), offset, 100 - offset, 1, offset === 1 ? 'repeated' : 'other')
+  expect(records.offsetsOf(false, 90, 20, 3)).toEqual([0, 2, 3])
+  expect(records.offsetsOf(true, 90, 13, 100).sort()).toEqual([10, 11, 12])
+})
