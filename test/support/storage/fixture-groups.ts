@@ -68,10 +68,12 @@ export async function newGroupsOf(client: KafkaClient): Promise<{ newGroups?: ob
   const newGroups = {
     consumer: (await client.request(apis.ConsumerGroupDescribe, 1, describing(consumerGroup))).groups,
     share: (await client.request(apis.ShareGroupDescribe, 1, describing(shareGroup))).groups,
-    // `acquired`, `jobs` and `progress` are no stored state, and are newer than the fixtures.
+    // These fields are no stored state, and are newer than the fixtures.
     shareOffsets: (await offsets()).topics.map((topic) => ({
       ...topic,
-      partitions: topic.partitions.map(({ acquired: _, jobs: __, progress: ___, ...stored }) => stored),
+      partitions: topic.partitions.map(
+        ({ acquired: _, jobs: __, progress: ___, deletedEndOffset: ____, ...stored }) => stored,
+      ),
     })),
     shareStart: (await client.request(apis.DescribeConfigs, 4, { resources })).results[0]!.configs[0]!.value,
   }
