@@ -82,7 +82,7 @@ interface SharedHistory {
 }
 
 /** By topic, for each partition that both clusters have. */
-export async function sharedHistories(
+async function sharedHistories(
   { source, target }: Clusters,
   pairs: readonly TopicPair[],
 ): Promise<Map<string, SharedHistory[]>> {

@@ -13,8 +13,8 @@ import { everyone, Grants } from './grants.ts'
 export { Grants }
 
 /** The warning of a command that goes on without the ACLs. `question` begins with "whether". */
-export function uncheckedText(question: string, cluster = 'the cluster'): string {
-  return `It could not be checked ${question}, because this user cannot list the ACLs of ${cluster}`
+function uncheckedText(question: string): string {
+  return `It could not be checked ${question}, because this user cannot list the ACLs of the cluster`
 }
 
 /** True if the ACLs let somebody write to `topic`, but not to `target`. False, with a warning, for a user who may not list ACLs. */

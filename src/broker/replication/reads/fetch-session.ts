@@ -115,7 +115,7 @@ export function nextFetchEpoch(epoch: number): number {
   return epoch === maxFetchEpoch ? 1 : epoch + 1
 }
 
-export const maxFetchEpoch = 2 ** 31 - 1
+const maxFetchEpoch = 2 ** 31 - 1
 
 /**
  * One client's fetch state, so that requests and responses carry only changes (KIP-227).
