@@ -293,7 +293,7 @@ describeWithPeer('chromium', 'input, searches and previews in a browser of anoth
     await find('later-1001')
     await button('Cancel invoices.scheduled-0@1001').click()
     await button('Cancel the job').click()
-    await shows(/No job with this id.*Cancelled the job/)
+    await shows(/Only 1000 scheduled jobs could be searched.* None was found so far.*Cancelled the job/)
 
     await using _worker = await work({ ...target('invoices'), group: 'clerks' }, (job) =>
       job.reject(new Error('No address')),
