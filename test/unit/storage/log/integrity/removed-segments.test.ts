@@ -16,6 +16,7 @@ test.each([
   const log = await stage.open(oldId, compacted)
   for (let key = 0; key < 18; key++) appended(log, batch(key))
   await stage.run(log.flush())
+  log.setHighWatermark(log.logEndOffset)
   await stage.simulation.runFor(130_000)
   kill(stage)
   lose(stage, removed)
