@@ -11,6 +11,8 @@ interface Consumer {
   positions: Map<string, number>
   /** Positions from before a reset, of partitions that it has not fetched since. */
   readonly stale: Map<string, number>
+  /** Stale positions that were refused once. A client that rejoins its group meanwhile may drop that response. */
+  readonly refused: Map<string, number>
 }
 
 /** Notes which partitions the clients of an embedded broker or cluster fetch, and from where. */
@@ -74,7 +76,11 @@ export class ConsumerFetches implements Interceptor {
         const name = nameOf(topic, asked.partition)
         const staleOffset = consumer.stale.get(name) ?? Number.POSITIVE_INFINITY
         consumer.stale.delete(name)
-        const isStale = asked.fetchOffset > 0 && asked.fetchOffset >= staleOffset
+        const isRepeated = consumer.refused.get(name) === asked.fetchOffset
+        consumer.refused.delete(name)
+        const isNew = asked.fetchOffset > 0 && asked.fetchOffset >= staleOffset
+        if (isNew) consumer.refused.set(name, asked.fetchOffset)
+        const isStale = isNew || isRepeated
         if (isStale) sessionEpoch = finalEpoch
         else positions.set(name, asked.fetchOffset)
         return isStale ? { ...asked, fetchOffset: Number.MAX_SAFE_INTEGER } : asked
@@ -89,7 +95,13 @@ export class ConsumerFetches implements Interceptor {
   #consumerOn(connection: ConnectionFacts): Consumer {
     const known = this.#consumers.get(connection)
     if (known !== undefined) return known
-    const consumer: Consumer = { clientId: '', wasReset: false, positions: new Map(), stale: new Map() }
+    const consumer: Consumer = {
+      clientId: '',
+      wasReset: false,
+      positions: new Map(),
+      stale: new Map(),
+      refused: new Map(),
+    }
     if (connection.signal.aborted) return consumer
     this.#consumers.set(connection, consumer)
     connection.signal.addEventListener('abort', () => this.#consumers.delete(connection))
