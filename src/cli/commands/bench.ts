@@ -69,10 +69,10 @@ async function measure(
   clientProperties: Properties,
   bootstrapServers: string,
 ): Promise<BenchResult> {
-  const { bootstrapServer, commandConfig, timeout, processes, transactions = false, keys = 0 } = options
+  const { commandConfig, timeout, processes, transactions = false, keys = 0 } = options
   const { size: recordBytes, partitions, replicationFactor, compression } = options
   const isolation = transactions ? 'read_committed' : 'read_uncommitted'
-  const target = { bootstrapServer, commandConfig, clientProperties, timeout, isolation } as const
+  const target = { bootstrapServer: bootstrapServers, commandConfig, clientProperties, timeout, isolation } as const
   const progress = new Progress()
   const interruption = new AbortController()
   let firstSignalMs: number | undefined

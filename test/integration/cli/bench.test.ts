@@ -33,14 +33,11 @@ const argsOf = (line: string) => [...line.split(' '), '--command-config', settin
 const run = (line: string) => rookeryInProcess(...argsOf(line))
 
 test('bench measures a secured broker, compares two runs, and deletes its topic also after Ctrl-C', async () => {
-  const elsewhere = fileOf(
-    'other.properties',
-    readFileSync(settings, 'utf8').replace(/=.*/, `=127.0.0.1:${(await freePorts(1))[0]}`),
-  )
-  const args = [...'bench --rate 50 --duration 1s --partitions 2 --json --command-config'.split(' '), elsewhere]
-  const first = await rookery(args, { env: { KAFKA_BOOTSTRAP_SERVERS: broker.bootstrapServers } })
+  const elsewhere = `127.0.0.1:${(await freePorts(1))[0]}`
+  // The typed file wins over the variable, also in the processes that make the load.
+  const args = argsOf('bench --rate 50 --duration 1s --partitions 2 --json')
+  const first = await rookery(args, { env: { KAFKA_BOOTSTRAP_SERVERS: elsewhere } })
   expect(first.code, first.stderr).toBe(0)
-  expect(first.stderr.match(/Warning: using KAFKA_BOOTSTRAP_SERVERS/g), 'it warns once').toHaveLength(1)
   const result = JSON.parse(first.stdout)
   expect(result).toMatchObject({ error: null, records: { failed: 0, lost: 0, duplicated: 0 } })
   expect(result).toMatchObject({ bootstrapServers: broker.bootstrapServers, clusterId: broker.clusterId })
