@@ -66,7 +66,8 @@ async function read(address: string, topic: string) {
 }
 
 test('a stale voter is rescued, refuses the old majority, and grows back to three', { timeout: 240_000 }, async () => {
-  await using cluster = await ClusterProcesses.start()
+  // The rescued node takes a write alone.
+  await using cluster = await ClusterProcesses.start({ config: { 'min.insync.replicas': 1 } })
   const [first, second] = [cluster.address(1), cluster.address(2)]
   await createTopics(cluster, { orders: [2, 3, 1], elsewhere: [2] })
   await cluster.untilInSync(['orders'])
