@@ -53,6 +53,7 @@ const examples = [
   'queues retry mailers --execute',
   'queues retry mailers emails-0@17 --execute',
   'queues discard mailers emails-0@17 --execute',
+  'queues clear mailers waiting --execute',
   'transactions list',
   'transactions list --hanging',
   'transactions describe billing-1',
