@@ -225,7 +225,9 @@ class Model {
         after = this.#withdrawn(after, job)
         outcomes.set(job, 'cancelled')
       } else if (pick.others.includes(job) || job === after.latest) {
-        outcomes.set(job, hasEnded(after, job) ? 'ended' : has(after, job, 'running') ? 'running' : 'cancelled')
+        // The attempt of a job that was cancelled before ends without a result.
+        const runs = has(after, job, 'running') && !has(after, job, 'cancelled')
+        outcomes.set(job, hasEnded(after, job) ? 'ended' : runs ? 'running' : 'cancelled')
         after = stopped(after, job)
       }
     }
