@@ -21,6 +21,8 @@ if [ ! -f "$jars/.complete" ]; then
   artifacts=({kafka_2.13,kafka-tools,kafka-streams,kafka-test-common-runtime}:"$version" "kafka_2.13:$version:test")
   artifacts+=("${suites[@]/%/:$version:test}")
   for kind in "${fixtures[@]}"; do artifacts+=(kafka-{clients,server,server-common}:"$version:$kind"); done
+  # Maven refuses an artifact that is named twice.
+  mapfile -t artifacts < <(printf '%s\n' "${artifacts[@]}" | awk '!seen[$0]++')
   scripts/maven-jars.sh "$jars" "${artifacts[@]/#/org.apache.kafka:}" org.mockito:mockito-core:5.20.0 \
     org.bouncycastle:bcpkix-jdk18on:1.84 org.apache.logging.log4j:{log4j-slf4j-impl,log4j-core}:2.24.3 >&2
   touch "$jars/.complete"
