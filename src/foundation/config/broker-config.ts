@@ -1,5 +1,4 @@
 import type { BrokerId } from '../base/index.ts'
-import { isLoopback } from '../base/index.ts'
 import type { TlsConfig } from '../platform/index.ts'
 import { normalizeGroupSettings } from './compat/group-settings.ts'
 import { applyTlsImageVariables } from './compat/tls-image-variables.ts'
@@ -69,6 +68,8 @@ export interface ParsedConfig extends TopicDefaults, SaslConfig {
   readonly listeners: readonly ListenerConfig[]
   /** Listeners of the metadata quorum. Empty on a broker-only node, and on a single node that was given none. */
   readonly controllerListeners: readonly ListenerConfig[]
+  /** Set if the controller listener stays closed for its lack of a login. It stops the start if the cluster has other nodes. */
+  readonly closedListenerFault: ConfigProblem | undefined
   /** Empty if this node serves no schema registry. */
   readonly schemaRegistryListeners: readonly SchemaRegistryListener[]
   /** The listeners that have TLS, by name. */
@@ -191,15 +192,14 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
           { values, hasLogin, peerHosts },
           { problems: ofOpenListener, warnings },
         )
-  // Kafka's examples for one broker name it as the only voter, on localhost. No other machine can have joined such a node.
-  const isLocal = !needsPeers && voters.length > 0 && peerHosts.every(isLoopback)
-  const closesOpenListener =
-    ofOpenListener.length > 0 && isLocal && listeners.controllerSecurity?.protocol === 'PLAINTEXT'
-  if (!closesOpenListener) problems.push(...ofOpenListener)
-  else
-    warnings.push(
-      `${listeners.controllerSecurity!.name} stays closed and this node runs alone. ${ofOpenListener[0]!.message}`,
-    )
+  // Kafka's examples for one broker name no other controller, so nobody needs that port. Only the metadata can tell otherwise.
+  const mayClose = !needsPeers && listeners.controllerSecurity?.protocol === 'PLAINTEXT'
+  const closedListenerFault = mayClose ? ofOpenListener[0] : undefined
+  const closesOpenListener = closedListenerFault !== undefined
+  if (closesOpenListener) {
+    const effect = 'stays closed, so this node starts only if its cluster has no other node'
+    warnings.push(`${listeners.controllerSecurity!.name} ${effect}. ${closedListenerFault.message}`)
+  } else problems.push(...ofOpenListener)
   if (unreadable.size === 0) checkLikelyMistakes(values, given, { isAlone: runsAlone, nodeId }, { problems, warnings })
   if (problems.length > 0) throw new ConfigError(problems)
 
@@ -216,6 +216,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     metadataLogDir,
     listeners: Object.freeze(listeners.client),
     controllerListeners: Object.freeze(isClosed || closesOpenListener ? [] : listeners.controller),
+    closedListenerFault,
     schemaRegistryListeners,
     listenerTls,
     controllerPeers,
@@ -233,6 +234,18 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     topicDefaultTexts,
     topicDefaults: topicConfigOf(new Map(), topicDefaultTexts),
   })
+}
+
+/** Throws `ConfigError` if other nodes need the controller listener that this node keeps closed. `nodeIds` are from the metadata. */
+export function requireNoOtherNode(
+  { nodeId, closedListenerFault: fault }: Pick<ParsedConfig, 'nodeId' | 'closedListenerFault'>,
+  nodeIds: readonly number[],
+): void {
+  const otherId = nodeIds.find((id) => id !== nodeId)
+  if (fault === undefined || otherId === undefined) return
+  throw new ConfigError([
+    { ...fault, message: `Node ${otherId} needs this node's controller listener. ${fault.message}` },
+  ])
 }
 
 /** Whether any Kafka client needs TLS, a login or a permission. The clients of a controller-only node are other nodes. */

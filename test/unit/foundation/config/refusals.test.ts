@@ -52,7 +52,7 @@ describe('a PLAINTEXT controller listener', () => {
 
   test.each([
     ['localhost', 'broker', acls],
-    ['kafka', 'broker,controller', ''],
+    ['kafka', 'broker,controller', 'controller.quorum.voters=1@kafka:9093,2@other:9093'],
     ['kafka', 'broker', ''],
     ['kafka', 'controller', acls],
   ])('on %s is refused for the roles %s with %j, unless the operator accepts it', (host, roles, line) => {
@@ -60,9 +60,13 @@ describe('a PLAINTEXT controller listener', () => {
     expect(parse(node(host, roles, line, 'allow.open.controller.listener=true')).warnings).toEqual([])
   })
 
-  test('stays closed on a node with logins and ACLs that names itself on localhost as the only voter', () => {
+  test.each([
+    ['localhost', [acls]],
+    ['kafka', []],
+    ['kafka', ['controller.quorum.voters=', 'controller.quorum.bootstrap.servers=kafka:9093']],
+  ])('stays closed on a node on %s that names no other controller, with %j', (host, lines) => {
     const warnings = [expect.stringContaining('CONTROLLER stays closed')]
-    expect(parse(node('localhost', 'broker,controller', acls))).toMatchObject({
+    expect(parse(node(host, 'broker,controller', ...lines))).toMatchObject({
       isAlone: true,
       controllerListeners: [],
       warnings,
