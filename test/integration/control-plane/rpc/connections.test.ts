@@ -3,6 +3,7 @@ import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { maxPendingConnections } from '../../../../src/control-plane/rpc/connections.ts'
 import { loadGrpcNetwork } from '../../../../src/control-plane/rpc/index.ts'
+import type { PeerGuard } from '../../../../src/control-plane/rpc/peer-guard.ts'
 import { until } from '../../../support/condition.ts'
 
 test('silent connections are limited, and keep neither an admitted node nor a new one out', async () => {
@@ -31,3 +32,28 @@ test('silent connections are limited, and keep neither an admitted node nor a ne
     await listener.close()
   }
 })
+
+test.each<[string, PeerGuard | undefined]>([
+  ['admits', undefined],
+  ['refuses', { logins: undefined, admitWithoutLogin: () => ({ kind: 'rejected', reason: 'No login' }) }],
+])(
+  'a request of HTTP/1.1 closes only its own connection, at a listener that %s the caller',
+  async (_verdict, guard) => {
+    const network = await loadGrpcNetwork(undefined, guard)
+    const listener = await network.listen(
+      { host: '127.0.0.1', port: 0 },
+      { call: async (_method, request) => request, stream: () => ({ onMessage() {}, onClose() {} }) },
+    )
+    const uncaught: unknown[] = []
+    const note = (error: unknown) => uncaught.push(error)
+    process.on('uncaughtExceptionMonitor', note)
+    try {
+      const socket = connect({ host: '127.0.0.1', port: listener.port }).on('error', () => undefined)
+      await new Promise((closed) => socket.resume().end('GET / HTTP/1.1\r\n\r\n').once('close', closed))
+      expect(uncaught).toEqual([])
+    } finally {
+      process.off('uncaughtExceptionMonitor', note)
+      await listener.close()
+    }
+  },
+)
