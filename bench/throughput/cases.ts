@@ -60,6 +60,15 @@ function withFloor(partitions: number, produce: ProduceLoad) {
   return { workload: producing(partitions, produce), floor: { partitions, produce } }
 }
 
+/** Batches of the sizes at which a log chooses between the journal and a sync of its own segment. */
+const syncCases = [32, 128, 512].flatMap((kibibytes) =>
+  [1, 12, 100].map((partitions) => ({
+    ...other,
+    name: `journal or own sync: ${kibibytes} KiB × ${partitions} partitions`,
+    workload: producing(partitions, { ...large, batchBytes: kibibytes * 1024 }),
+  })),
+)
+
 /** The most important cases come first, so that an interrupted run has stored them. */
 export const cases: readonly Case[] = [
   { ...main, name: 'keyed, 100 partitions', ...withFloor(100, keyed) },
@@ -107,6 +116,7 @@ export const cases: readonly Case[] = [
   { ...other, name: 'offset commits', shown: 'commits/s', cost: 'CPU µs/commit', workload: committing(32, 8) },
   { ...other, name: 'keyed, a consumer catching up from disk', workload: producingWithCatchUp(100, keyed) },
   { ...other, name: '100 B, acks=-1, 1 partition', workload: producing(1, { ...large, recordBytes: 100 }) },
+  ...syncCases,
   { ...other, name: '1.2 KB batches', workload: producing(1, { ...single, batchBytes: 1200, inFlight: 20 }) },
 ]
 
