@@ -176,7 +176,7 @@ export class Flusher {
       try {
         await this.#options.syncSegments()
       } finally {
-        if (commit !== undefined) disk.endCommit(commit, sizeBytes, 'segment')
+        if (commit !== undefined) disk.endCommit(commit, sizeBytes)
       }
       probe.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
       if (this.#log.isOnline) this.moveSyncedTo(target)

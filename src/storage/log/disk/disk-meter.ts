@@ -3,8 +3,8 @@ import type { Time } from '../../../foundation/platform/index.ts'
 import type { DiskTally, DiskTotals } from './disk-tally.ts'
 
 /**
- * Within these limits, a window lasts twice as long as its longest commit. Bytes count when their commit ends, so shorter
- * windows would show a rate of nearly 0, and then one far above the disk's cap.
+ * Within these limits, a window lasts twice as long as its longest commit. A commit's time counts when it ends, so shorter
+ * windows would show an idle disk, and then a busy one.
  */
 const minWindowMs = 400
 const maxWindowMs = 4000
@@ -19,7 +19,7 @@ const sampleMs = 20
 const fastestDrift = 1.01
 const smallCommitBytes = 64 * 1024
 /** A busy processor hides the disk's queue now and then. So a disk counts as the limit for this long after it last was. */
-export const limitMemoryMs = 10_000
+const limitMemoryMs = 10_000
 /** After a pause this long, the commits meanwhile are a mix of loads that says nothing about the present one. */
 const staleMs = 500
 /** This many commits that ran alone replace the usual time completely. */
@@ -35,32 +35,6 @@ const gapHalfLifeMs = 5000
 /** The commits since the last sample. Their mean time was `delayMs` above the disk's usual time. */
 export type DelaySample = Readonly<Record<'usualMs' | 'delayMs' | 'commitBytes' | 'pieceBytes', number>> | 'stale'
 
-/** The measurements of one window. Rates are in bytes per millisecond. */
-export interface DiskReading {
-  readonly endMs: number
-  readonly rate: number
-  /** The part of `rate` that did not go to a journal. */
-  readonly segmentRate: number
-  /** The mean number of commits that ran at the same time. */
-  readonly runningCommits: number
-  /** Windows in a row, up to this one, in which the disk was the limit. */
-  readonly limitWindows: number
-  /** The end of the last window at the limit. */
-  readonly lastLimitMs: number
-  /** True if the last two windows at the limit were close together. One alone may have the first appends to a new topic. */
-  readonly isLimitConfirmed: boolean
-}
-
-export const noReading: DiskReading = {
-  endMs: 0,
-  rate: 0,
-  segmentRate: 0,
-  runningCommits: 0,
-  limitWindows: 0,
-  lastLimitMs: Number.NEGATIVE_INFINITY,
-  isLimitConfirmed: false,
-}
-
 /**
  * Measures a disk by the times of its commits, and decides nothing. The fastest commit met no queue, and the usual one
  * met only other commits. So time above the first shows a disk at its limit, and time above the second is the cost of
@@ -71,7 +45,13 @@ export class DiskMeter {
   readonly #tally: DiskTally
   readonly #takeGrowth: () => DiskTotals
   readonly #takeSample: () => DiskTotals
-  #reading: DiskReading
+  /** The end of the last window, and whether the disk was the limit in it. */
+  #windowEndMs: number
+  #wasLimit = false
+  /** The end of the last window at the limit. */
+  #lastLimitMs = Number.NEGATIVE_INFINITY
+  /** True if the last two windows at the limit were close together. One alone may have the first appends to a new topic. */
+  #isLimitConfirmed = false
   #windowMs = minWindowMs
   #meanCommitMs = 0
   #fastestMs = Number.POSITIVE_INFINITY
@@ -91,23 +71,19 @@ export class DiskMeter {
     this.#takeGrowth = tally.follow()
     this.#takeSample = tally.follow()
     this.#sampledCommits = tally.total('endedCommits')
-    this.#reading = { ...noReading, endMs: time.clock.monotonic() }
+    this.#windowEndMs = time.clock.monotonic()
   }
 
   /** True if commits have queued at the disk for the whole of the last moments. */
   get isLimit(): boolean {
-    const { limitWindows, endMs } = this.#reading
-    return limitWindows > 0 && this.#time.clock.monotonic() - endMs < 2 * (this.#windowMs + this.#meanCommitMs)
+    return (
+      this.#wasLimit && this.#time.clock.monotonic() - this.#windowEndMs < 2 * (this.#windowMs + this.#meanCommitMs)
+    )
   }
 
   /** A single window at the limit is forgotten with the next one. */
   get wasLimitLately(): boolean {
-    const { isLimitConfirmed, lastLimitMs } = this.#reading
-    return this.isLimit || (isLimitConfirmed && this.#time.clock.monotonic() - lastLimitMs < limitMemoryMs)
-  }
-
-  get meanCommitMs(): number {
-    return this.#meanCommitMs
+    return this.isLimit || (this.#isLimitConfirmed && this.#time.clock.monotonic() - this.#lastLimitMs < limitMemoryMs)
   }
 
   /** False if no producer uses the disk. Background work may then take all of it. */
@@ -143,39 +119,30 @@ export class DiskMeter {
     return { usualMs, delayMs: Math.max(0, commitMs / endedCommits - usualMs), commitBytes, pieceBytes }
   }
 
-  /** Call after the tally has the commit. `wasAlone`: no background work was ahead of it. Returns a window that has ended. */
-  onCommit(nowMs: number, durationMs: number, wasAlone: boolean): DiskReading | undefined {
+  /** Call after the tally has the commit. `wasAlone`: no background work was ahead of it. */
+  onCommit(nowMs: number, durationMs: number, wasAlone: boolean): void {
     if (durationMs < this.#fastestMs) this.#fastestMs = durationMs
     // If all commits so far have waited behind background work, that wait must not pass for the disk's latency.
     if (wasAlone) this.#tally.fastestCommitMs = this.#fastestMs
     if (nowMs - this.#turnSampledMs >= sampleMs && durationMs >= minQueuedMs) this.#sampleTurn(nowMs)
     this.#windowMs = Math.max(this.#windowMs, Math.min(maxWindowMs, 2 * durationMs))
-    if (nowMs - this.#reading.endMs < this.#windowMs) return undefined
-    this.#windowMs = minWindowMs
-    this.#reading = this.#endWindow(nowMs)
-    return this.#reading
+    if (nowMs - this.#windowEndMs >= this.#windowMs) this.#endWindow(nowMs)
   }
 
-  #endWindow(nowMs: number): DiskReading {
-    const last = this.#reading
-    const elapsedMs = nowMs - last.endMs
-    const { endedCommits, commitMs, commitBytes, diskBytes, journalBytes } = this.#takeGrowth()
+  #endWindow(nowMs: number): void {
+    const elapsedMs = nowMs - this.#windowEndMs
+    const { endedCommits, commitMs, commitBytes } = this.#takeGrowth()
     assert(endedCommits > 0, 'a window ends with a commit')
+    this.#windowEndMs = nowMs
+    this.#windowMs = minWindowMs
     this.#meanCommitMs = commitMs / endedCommits
     const queuedMs = this.#meanCommitMs - 2 * this.#fastestMs - turnsPerCommit * this.#turnMs
-    const runningCommits = commitMs / elapsedMs
-    const isLimit = runningCommits >= minBusyPart && queuedMs >= minQueuedMs
-    if (isLimit) this.#tally.add('limitMs', elapsedMs)
     if (commitBytes < smallCommitBytes * endedCommits) this.#fastestMs *= fastestDrift
-    return {
-      endMs: nowMs,
-      rate: diskBytes / elapsedMs,
-      segmentRate: (diskBytes - journalBytes) / elapsedMs,
-      runningCommits,
-      limitWindows: isLimit ? last.limitWindows + 1 : 0,
-      lastLimitMs: isLimit ? nowMs : last.lastLimitMs,
-      isLimitConfirmed: isLimit ? nowMs - last.lastLimitMs < limitMemoryMs : last.isLimitConfirmed,
-    }
+    this.#wasLimit = commitMs >= minBusyPart * elapsedMs && queuedMs >= minQueuedMs
+    if (!this.#wasLimit) return
+    this.#tally.add('limitMs', elapsedMs)
+    this.#isLimitConfirmed = nowMs - this.#lastLimitMs < limitMemoryMs
+    this.#lastLimitMs = nowMs
   }
 
   #sampleTurn(nowMs: number): void {

@@ -21,8 +21,6 @@ const maxSavedMs = 10
 const maxPauseMs = 500
 /** The producers may stop during a pause, or the work may become urgent. */
 const recheckMs = 50
-/** A piece that took less than this part of a commit's time was served by the page cache. */
-const cachedPart = 0.3
 
 interface DiskSchedulerOptions {
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'files'>
@@ -123,14 +121,12 @@ export class DiskScheduler implements LogDisk {
     }
   }
 
-  endCommit({ startedMs, endedPieces }: RunningCommit, sizeBytes: number, target: 'journal' | 'segment'): void {
+  endCommit({ startedMs, endedPieces }: RunningCommit, sizeBytes: number): void {
     const { tally, platform, probe } = this.#options
     const nowMs = platform.clock.monotonic()
     const durationMs = nowMs - startedMs
     tally.add('commitMs', durationMs)
     tally.add('commitBytes', sizeBytes)
-    if (target === 'journal') tally.add('journalBytes', sizeBytes)
-    tally.add('diskBytes', sizeBytes)
     tally.add('endedCommits')
     // A piece that began later and still runs was behind the commit in the disk's queue.
     const isAlone = tally.total('endedPieces') === endedPieces
@@ -139,8 +135,9 @@ export class DiskScheduler implements LogDisk {
       tally.add('aloneCommits')
     }
     probe.committedBytes.value += sizeBytes
-    const reading = platform.files.isVolatile ? undefined : this.#meter.onCommit(nowMs, durationMs, isAlone)
-    if (reading !== undefined) this.route.follow(reading)
+    if (platform.files.isVolatile) return
+    this.#meter.onCommit(nowMs, durationMs, isAlone)
+    this.route.wasLimitLately = this.#meter.wasLimitLately
   }
 
   // Background work
@@ -252,7 +249,6 @@ export class DiskScheduler implements LogDisk {
       counters.bytes.value += sizeBytes
       tally.add('pieceBytes', sizeBytes)
       tally.add(user.use, sizeBytes)
-      if (durationMs >= cachedPart * this.#meter.meanCommitMs) tally.add('diskBytes', sizeBytes)
       tally.add('endedPieces')
       this.#dispatch()
     }

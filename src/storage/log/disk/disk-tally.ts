@@ -15,13 +15,9 @@ const fields = [
   'endedCommits',
   'commitMs',
   'commitBytes',
-  /** The part of `commitBytes` that went to a journal, and is written again later. */
-  'journalBytes',
   /** Commits that had no piece ahead of them. */
   'aloneCommits',
   'aloneMs',
-  /** Bytes of the commits, and of the pieces that the page cache did not serve. */
-  'diskBytes',
   /** No total: see `DiskMeter`. It is 0 on a thread without commits. */
   'fastestCommitMs',
 ] as const

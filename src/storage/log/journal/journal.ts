@@ -281,7 +281,7 @@ export class Journal {
       return
     } finally {
       if (sync !== undefined) scheduler.watch?.end(sync)
-      if (running !== undefined) disk.endCommit(running, bytes.length, 'journal')
+      if (running !== undefined) disk.endCommit(running, bytes.length)
     }
     probe.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
     this.#lastSynced = { fileNumber: file.number, position }

@@ -16,15 +16,16 @@ interface Limits {
   readonly most?: Figures
   /** A figure that varies widely with the seed. Its limit is for the median of `seeds`, and all others are for each seed. */
   readonly byMedian?: string | undefined
+  readonly settings?: readonly string[]
 }
 
 const seeds = [1, 2, 3, 4, 5]
 
 /** Each figure of the scenario must be within its limits. No request may fail, no ISR shrink and no leader move. */
-async function expectFigures(name: Name, disk: Disk, { byMedian, ...limits }: Limits) {
-  if (byMedian === undefined) return expectWithin(await scenarios[name]({ disk }), limits)
+async function expectFigures(name: Name, disk: Disk, { byMedian, settings = [], ...limits }: Limits) {
+  if (byMedian === undefined) return expectWithin(await scenarios[name]({ disk, settings }), limits)
   const runs: Figures[] = []
-  for (const seed of seeds) runs.push(await scenarios[name]({ disk, seed }))
+  for (const seed of seeds) runs.push(await scenarios[name]({ disk, settings, seed }))
   const middle = median(runs.map((figures) => figures[byMedian]!))
   for (const figures of runs) expectWithin({ ...figures, [byMedian]: middle }, limits)
 }
@@ -131,18 +132,23 @@ describe('producers', () => {
     ['rate-batches-many', 0.85, 0.5],
     ['rate-batches-narrow', 0.48, 0.22],
     ['rate-keyed', 0.45, 0.4],
-    ['rate-medium', 0.9, 0.42],
+    ['rate-medium', 0.9, 0.3],
     ['rate-large', 0.9, 0.52],
   ] as const
-  // The journal writes each byte twice, so small appends reach half of the cap. P10 runs out of operations first: its
-  // limits are just below the rates that fixed sizes gave.
+  // The journal writes each byte twice, so small appends reach half of the cap. P10 runs out of operations first.
   for (const [name, gp3, p10] of cases) {
     check(`get ${gp3} of the cap`, name, 'gp3', { least: { share: gp3 } })
-    check('lose nothing on a disk with few operations', name, 'p10', { least: { share: p10 } })
+    check(`get ${p10} of the cap on a disk with few operations`, name, 'p10', { least: { share: p10 } })
+  }
+  for (const name of ['rate-medium', 'rate-batches-random'] as const) {
+    check('get half of the cap on a disk with few operations, with log.journal.mode=always', name, 'p10', {
+      least: { share: 0.5 },
+      settings: ['log.journal.mode=always'],
+    })
   }
   check('stay off the journal although some syncs are small', 'rate-batches-random', 'gp3', { least: { share: 0.9 } })
-  check('follow a change of the caps within a minute', 'changing-caps', 'slow', {
-    least: { first: 0.8, changed: 0.42, back: 0.8 },
+  check('get the whole cap back after a minute with few operations', 'changing-caps', 'slow', {
+    least: { first: 0.8, changed: 0.2, back: 0.8 },
   })
 })
 

@@ -2,31 +2,37 @@ import { expect, test } from 'vitest'
 import { DiskMeter } from '../../../../../src/storage/log/disk/disk-meter.ts'
 import { DiskTally } from '../../../../../src/storage/log/disk/disk-tally.ts'
 
-/** Ends each commit, and returns the end and the MB/s of each window. */
-function windowsOf(commits: readonly (readonly [endMs: number, durationMs: number, megabytes: number])[]) {
+/** Ends each commit, and tells after each whether the disk is the limit. */
+function limitsAfter(commits: readonly (readonly [endMs: number, durationMs: number])[]) {
+  let nowMs = 0
   const tally = new DiskTally()
-  const meter = new DiskMeter(tally, { clock: { monotonic: () => 0 }, timers: { defer() {} } } as never)
-  return commits.flatMap(([endMs, durationMs, megabytes]) => {
+  const meter = new DiskMeter(tally, { clock: { monotonic: () => nowMs }, timers: { defer() {} } } as never)
+  return commits.map(([endMs, durationMs]) => {
+    nowMs = endMs
     tally.add('endedCommits')
-    tally.add('diskBytes', megabytes * 1e6)
-    const reading = meter.onCommit(endMs, durationMs, true)
-    return reading === undefined ? [] : `${endMs}: ${reading.rate / 1000}`
+    tally.add('commitMs', durationMs)
+    meter.onCommit(endMs, durationMs, true)
+    return meter.isLimit
   })
 }
 
-test('long syncs that end together show the rate that the disk has held', () => {
+test('a window lasts twice as long as its longest commit, so that long syncs show a busy disk', () => {
   expect(
-    windowsOf([
-      [600, 600, 2],
-      [1000, 1000, 38],
-      [2000, 50, 40],
-      [2400, 50, 16],
+    limitsAfter([
+      [1, 1],
+      [1000, 999],
+      [2000, 1000],
     ]),
-  ).toEqual(['2000: 40', '2400: 40'])
+  ).toEqual([false, false, true])
 })
 
 test('a commit that stalled for a minute ends its window at once', () => {
-  expect(windowsOf([[60_000, 60_000, 60]])).toEqual(['60000: 1'])
+  expect(
+    limitsAfter([
+      [1, 1],
+      [60_000, 59_999],
+    ]),
+  ).toEqual([false, true])
 })
 
 test.each([

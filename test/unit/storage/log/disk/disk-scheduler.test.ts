@@ -46,7 +46,7 @@ function setUp() {
     repeat(count, async () => {
       const commit = first.beginCommit()
       await transfer(sizeBytes)
-      first.endCommit(commit, sizeBytes, 'segment')
+      first.endCommit(commit, sizeBytes)
       commitMs.push(clock.monotonic() - commit.startedMs)
     })
   const read = (user: DiskUser, count = 8) => repeat(count, () => second.run(user, megabyte, () => transfer(megabyte)))
@@ -130,7 +130,7 @@ test.each([
 
 test('a thread that starts after the commits of another still gets its turns', async () => {
   const { simulation, platform, table, first, produce } = setUp()
-  first.endCommit(first.beginCommit(), 4096, 'segment')
+  first.endCommit(first.beginCommit(), 4096)
   const tally = new DiskTally({ table, directory: 0, thread: 1, threadCount: 2 })
   const late = new DiskScheduler({
     platform,

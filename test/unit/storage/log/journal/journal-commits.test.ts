@@ -144,7 +144,7 @@ describe('a commit of the journal', () => {
     syncing.resolve()
     await pass()
     expect([record.mock.calls, watch.end.mock.calls]).toEqual([[[2_000_000]], [['sync']]])
-    expect(disk.endCommit.mock.calls).toEqual(isAwaited ? [['commit', block, 'journal']] : [])
+    expect(disk.endCommit.mock.calls).toEqual(isAwaited ? [['commit', block]] : [])
   })
 
   test.each(['its sync', 'its directory', 'a log'])('promises nothing if %s fails', async (culprit) => {
