@@ -3,7 +3,7 @@
  * process. Node has no call for such a lock, but LevelDB takes one: `.rookery-lock/` is an empty database that is kept
  * open. It is never removed, because two processes could then lock different files of the same name.
  *
- * The file `.lock` names the holder, for messages and for release 0.1.0, which knows no other lock. If another program
+ * The file `.lock` names the holder, for messages and for a file system without locks. If another program
  * has an entry of that name, it stays, and the holder goes unnamed.
  */
 import { readFileSync } from 'node:fs'
@@ -30,8 +30,8 @@ interface Holder {
 
 const lockName = '.lock'
 const databaseName = '.rookery-lock'
-/** A holder in the making, or the claim of release 0.1.0 on a dead holder's lock. */
-const draftName = /^\.lock(?:\.[0-9a-f]+(?:-takeover)?)+$/
+/** A holder in the making. */
+const draftName = /^\.lock\.[0-9a-f]+$/
 /** LevelDB's files, except `LOCK`. */
 const levelFileName = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/
 

@@ -101,7 +101,7 @@ test.each([
 
 test('what processes left that were killed while they took the lock is removed', async () => {
   const dead = JSON.stringify({ pid: 2 ** 22 + 1, startTime: '5', bootId: '', token: 'ab' })
-  for (const name of ['.lock', '.lock.ab', '.lock.ab-takeover', '.lock.cd-takeover', '.lock.ab-takeover.ab-takeover']) {
+  for (const name of ['.lock', '.lock.ab', '.lock.cd']) {
     writeFileSync(join(folder, name), dead)
   }
   writeFileSync(join(folder, '.locked-by-me'), 'kept')
