@@ -33,7 +33,7 @@
  * - No automatic election gives up acknowledged records that a replica may still hold, unless unclean election is on.
  * - An election that may lose records leaves the partition 'recovering', with the leader alone in the ISR.
  * - A partition that is 'recovering' without a leader trusts no replica: its ISR has only a placeholder (`replicaStateOf`). It waits
- *   for the reports of all registered replicas. This needs `electsByLength`.
+ *   for the reports of all registered replicas.
  * - A replica is dropped from a partition only while another is in sync and can lead (`PartitionRules.hasLiveCopy`).
  * - A broker that is fenced leads nothing. A new run of a broker never leads in an earlier leader epoch.
  * - Every answer, even to a read, waits until the records it depends on are stored.

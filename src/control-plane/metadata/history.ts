@@ -9,8 +9,7 @@
  * znodes by hand.
  *
  * As in `tiered-store.ts`, these are the settings of broker resources whose names are no broker ids. Both coordination modes
- * and earlier releases keep them, so they need no feature level. A controller of an earlier release counts nothing, and the
- * metadata has no position while it leads.
+ * keep them, so they need no feature level. Metadata from a release that counted nothing has no position.
  *
  *     history        activation    the id of the latest activation
  *                    term          its controller epoch

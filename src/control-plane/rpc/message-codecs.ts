@@ -58,7 +58,7 @@ function codec<Message extends object>(
   }
 }
 
-/** Field 15 as a fixed32. An older node skips it, and never begins a message with it. */
+/** Field 15 as a fixed32. No message has such a field of its own. */
 const checksumTag = 0x7d
 const checksumBytes = 5
 
@@ -71,7 +71,10 @@ function withChecksum(body: Buffer): Buffer {
   return bytes
 }
 
-/** A CRC that matches counts under any tag, so that a damaged tag doesn't pass for a message of an older node. */
+/**
+ * A message without a checksum is read too, so that a release that sends none is refused by name. A CRC that matches counts
+ * under any tag, so that a damaged tag doesn't pass for such a message.
+ */
 function checked(bytes: Buffer): Buffer {
   const body = bytes.subarray(checksumBytes)
   if (bytes.length >= checksumBytes && bytes.readUInt32LE(1) === crc32(body)) return body

@@ -47,7 +47,6 @@ export const alterUserScramCredentials = defineApi({
   versions,
   access: { cluster: 'alter' },
   async handle(request, { services: { coordination, config } }) {
-    // Checked here too, because a controller of an older version does not know the request.
     const errorMessage = securityLevelFault(coordination.image)
     if (errorMessage) return { body: refuseAll(request, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }) }
     const login = config.interBrokerLogin

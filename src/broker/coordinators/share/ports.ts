@@ -42,7 +42,7 @@ export interface PartitionStart {
   readonly topicId: Uuid
   readonly partition: number
   readonly startOffset: Offset
-  /** The last time at which the group is known to have had a consumer, or to have been paused. 0 if it has never read, and from a broker of 0.13. */
+  /** The last time at which the group is known to have had a consumer, or to have been paused. 0 if it has never read. */
   readonly activeAtMs: number
 }
 

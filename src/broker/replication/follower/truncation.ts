@@ -17,7 +17,7 @@ export interface DivergingEpoch {
 
 /**
  * The response that tells a follower to copy the log again, although its records are the leader's. A real divergence
- * never names an epoch above the follower's last one. Older followers look only at the offset.
+ * never names an epoch above the follower's last one.
  */
 export function startOverEpoch(lastFetchedEpoch: LeaderEpoch | -1): DivergingEpoch {
   return { epoch: (lastFetchedEpoch + 1) as LeaderEpoch, endOffset: 0 }

@@ -19,13 +19,12 @@
  *               all        every replica is described
  *               due        a running broker has not reported yet
  *               partial    all running brokers have, but another replica is down or offline
- *               unused     logs are not compared, and the last leader counts as the longest. The partition has one replica, a
- *                          broker is too old to report, or an unclean election has only one running replica to take
+ *               unused     logs are not compared, and the last leader counts as the longest. The partition has one replica,
+ *                          or an unclean election has only one running replica to take
  *   longest   The longest sound log on a running broker.
  *               complete   no other replica can have acknowledged records that it lacks
  *               doubtful   another may have. An unreadable log always may, because its length is unknown. A damaged log may
- *                          if it is longer, counting the records behind its damage, or if the damage hides its end.
- *                          `report-codec.ts` says how long the damaged log of an older broker counts
+ *                          if it is longer, counting the records behind its damage, or if the damage hides its end
  *               none       there is no such log
  *
  * `longest-log.ts` compares the logs. For a partition that waits, `rookery doctor` and the console show the row's reason,

@@ -31,7 +31,7 @@ export interface Copies {
   readonly replicas: readonly BrokerId[]
   readonly members: Membership
   readonly unclean: boolean
-  /** False if the partition has one replica, or a broker is too old to report its logs. */
+  /** False if the partition has one replica. */
   readonly comparesLogs: boolean
   /** A replica that has just reported committed records that the leader lacks. */
   readonly ahead: BrokerId | undefined
