@@ -61,6 +61,8 @@ export interface DiskFault {
 export class SimulatedDisk {
   /** ENOSPC past this many bytes of file content. */
   capacityBytes = 2 ** 40
+  /** Files below this folder are on another disk, which never fills. */
+  roomyFolder: string | undefined
   /** How long a sync takes, drawn uniformly. */
   syncUs: readonly [least: number, most: number] = [200, 1000]
   /** How long any other asynchronous call takes. */
@@ -237,12 +239,16 @@ export class SimulatedDisk {
     return node
   }
 
+  capacityOf(path: string): number {
+    return this.roomyFolder !== undefined && path.startsWith(this.roomyFolder) ? 2 ** 40 : this.capacityBytes
+  }
+
   write(file: DiskFile, path: string, chunks: readonly Uint8Array[], position: number): void {
     let length = 0
     for (const chunk of chunks) length += chunk.length
     const fault = this.#takeFault('write', path)
     const growth = Math.max(0, position + length - file.sizeBytes)
-    const free = Math.max(0, this.capacityBytes - this.#usedBytes)
+    const free = Math.max(0, this.capacityOf(path) - this.#usedBytes)
     const code = fault ?? (growth > free ? 'ENOSPC' : undefined)
     if (code !== undefined) {
       const fits = Math.max(0, length - Math.max(0, growth - free))
@@ -256,7 +262,7 @@ export class SimulatedDisk {
 
   truncate(file: DiskFile, path: string, sizeBytes: number): void {
     this.checkFault('truncate', path)
-    if (sizeBytes - file.sizeBytes > this.capacityBytes - this.#usedBytes) {
+    if (sizeBytes - file.sizeBytes > this.capacityOf(path) - this.#usedBytes) {
       throw new FileError('truncate', path, 'ENOSPC')
     }
     this.cache?.truncate(file, sizeBytes)

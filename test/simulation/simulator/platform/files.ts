@@ -214,8 +214,8 @@ export class SimulatedFiles implements Files {
     return this.#call('measure', path, () => {
       const { disk } = this.#context
       if (disk.find(path) === undefined) throw new FileError('measure', path, 'ENOENT')
-      const freeBytes = Math.max(0, disk.capacityBytes - disk.usedBytes)
-      return { freeBytes, totalBytes: disk.capacityBytes }
+      const totalBytes = disk.capacityOf(path)
+      return { freeBytes: Math.max(0, totalBytes - disk.usedBytes), totalBytes }
     })
   }
 

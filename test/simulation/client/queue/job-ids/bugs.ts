@@ -1,11 +1,13 @@
 import { GroupLimits } from '../../../../../src/broker/coordinators/share/group-limits.ts'
 import { LeadershipProofs } from '../../../../../src/broker/replication/index.ts'
+import { KeepReasons } from '../../../../../src/broker/retention/index.ts'
 import { ChangeRequests } from '../../../../../src/broker/schedule/change-requests.ts'
 import type { Change } from '../../../../../src/broker/schedule/id-changes.ts'
 import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
 import { ScheduleLog } from '../../../../../src/broker/schedule/schedule-log.ts'
 import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
+import { JobLists } from '../../../../../src/client/queue/job-lists.ts'
 import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
 import { keptKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
@@ -87,6 +89,43 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
         ),
       ),
     property: /^(one order|a state is true)/,
+  },
+  'a retried job keeps its id for ever': {
+    install: changing((change) => ({
+      ...change,
+      terms: change.terms?.replace(/"forMs":\d+/, '"forMs":7200000') ?? null,
+    })),
+    property: 'one order',
+  },
+  'a retried job loses its state at once': {
+    install: changing((change) => ({ ...change, terms: change.terms?.replace(/"forMs":700\b/, '"forMs":1') ?? null })),
+    property: 'one order',
+  },
+  'retention passes over the jobs of a group': {
+    install: () =>
+      replacing(KeepReasons, 'holdsOf', (holdsOf, [log]) =>
+        holdsOf(log)?.then((holds) => holds.map((hold) => ({ ...hold, offset: hold.offset && hold.offset + 10 }))),
+      ),
+    property: 'retention keeps unfinished jobs',
+  },
+  'a queue without a group holds nothing': {
+    install: () =>
+      replacing(KeepReasons, 'holdsOf', (holdsOf, [log]) =>
+        holdsOf(log)?.then((holds) => holds.filter(({ extensionMs }) => extensionMs === Number.POSITIVE_INFINITY)),
+      ),
+    property: 'retention keeps unfinished jobs',
+  },
+  'a full disk ends the holds of retention': {
+    install: () => replacing(KeepReasons, 'holdsOf', (holdsOf, [log]) => (log.isOnline ? holdsOf(log) : undefined)),
+    property: 'a full disk keeps unfinished jobs',
+  },
+  'an upper bound passes for a count': {
+    install: () =>
+      replacing(JobLists, 'counts', async (counts, [group]) => {
+        const { upperBounds: _, ...bare } = await counts(group)
+        return bare
+      }),
+    property: 'a bound is marked',
   },
   'a paused group gets jobs': { install: without({ sharePaused: false }), property: 'pause' },
   'the limit of running jobs is one too high': {

@@ -10,7 +10,9 @@ describe('jobs that are addressed by their id', { timeout }, () => {
     await expectSeedsPass(['job-ids'], { seeds: 1, least })
   })
 
-  test('keep them through lost locks, open transactions and pauses', { tags: 'long' }, async () => {
+  test('keep them through lost locks, open transactions, pauses, expiries and full disks', {
+    tags: 'long',
+  }, async () => {
     const least = {
       lostLocks: 1,
       transactions: 1,
@@ -20,6 +22,12 @@ describe('jobs that are addressed by their id', { timeout }, () => {
       retries: 1,
       clears: 1,
       deadCallers: 1,
+      expiredHolds: 1,
+      expiredStates: 1,
+      markedBounds: 1,
+      trims: 1,
+      heldPasses: 1,
+      heldOnFullDisk: 1,
     }
     await expectSeedsPass(['job-ids'], { seeds: scaled(10), least })
   })
