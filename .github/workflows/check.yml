@@ -76,8 +76,8 @@ jobs:
       - name: Build the images
         run: |
           docker build -f docker/Dockerfile -t rookery .
-          git archive 73794730 | docker build -f docker/Dockerfile -t rookery:73794730 -
-          kind load docker-image --name rookery rookery:latest rookery:73794730
+          git archive cc9b4124 | docker build -f docker/Dockerfile -t rookery:cc9b4124 -
+          kind load docker-image --name rookery rookery:latest rookery:cc9b4124
       # The install comes first, because it empties node_modules, where the application is built.
       - run: node scripts/ensure-installed.cjs && scripts/build-apps.sh testcontainers
       - run: >-

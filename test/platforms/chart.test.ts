@@ -1,6 +1,6 @@
 /**
  * The Helm chart on a real Kubernetes, by the steps of docs/cluster.md. ROOKERY_TEST_KUBECONFIG names the cluster, so
- * that no test uses a developer's own by accident. Its nodes need the images `rookery` and `rookery:73794730`.
+ * that no test uses a developer's own by accident. Its nodes need the images `rookery` and `rookery:cc9b4124`.
  * `helm` and `kubectl` come from the PATH.
  */
 
@@ -119,13 +119,12 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
 
     const [install, helmTest] = readmeExample('helm', '').split('\n') as [string, string]
     await using released = await temporaryFolder()
-    const archive = execFileSync('git', ['archive', releaseCommits['0.5'], 'docker/chart'], { cwd: checkout })
+    const archive = execFileSync('git', ['archive', releaseCommits['0.14'], 'docker/chart'], { cwd: checkout })
     execFileSync('tar', ['-x', '-C', released.path], { input: archive })
     const releasedChart = join(released.path, 'docker/chart')
     const installReleased = install
       .replace('docker/chart', releasedChart)
-      .replace(' --set fitMemoryToRequest=true', '')
-      .replace('REGISTRY/rookery:TAG', 'rookery:73794730')
+      .replace('REGISTRY/rookery:TAG', 'rookery:cc9b4124')
     await run(`${installReleased} ${smallPods} --set brokers.storage=10Gi --timeout 9m`)
     await run(helmTest)
     await run(inPod('rookery topics create orders --partitions 4'))
