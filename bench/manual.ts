@@ -1,7 +1,5 @@
 /** The tables and charts that `npm run docs` makes of the rows in results/. */
 
-import { applicationTables } from './applications/tables.ts'
-import { cloudTable, cloudTables } from './cloud/tables.ts'
 import { seconds, summarize } from './failover/analysis.ts'
 import { readAttempts } from './failover/attempts.ts'
 import { chartOf } from './failover/chart.ts'
@@ -23,18 +21,11 @@ const rates = stored('throughput')
 
 /** Markdown, by the name of its marker in a page. */
 export const benchParts = {
-  // The manual shows no earlier version.
-  ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverTable(),
   headline: headlineTable(rates),
   service: serviceHeadline(stored('jobs')),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
-  cloud: cloudTable(
-    'Case',
-    only('cloud', ['rate-keyed-few on gp3', 'rate-large on gp3', 'rate-large on P10', 'beside-compaction on gp3']),
-  ),
-  'all-cloud': cloudTables(stored('cloud')),
   jobs: publishedJobTables(stored('jobs').filter(({ system }) => !system.startsWith('Rookery before'))),
   start: publishedTable(
     only('start', ['dist: startBroker() after import', 'dist: resident memory of rookery start, idle']),

@@ -28,7 +28,7 @@ export function generatedFiles(): Record<string, string> {
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'README.md': measured('headline', 'service', 'failover'),
-  'bench/README.md': measured('more-rates', 'all-cloud', 'clients', 'all-start'),
+  'bench/README.md': measured('more-rates', 'clients', 'all-start'),
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
     'security-options': members('Option', 'security-options.ts', 'SecurityOptions'),
@@ -39,7 +39,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     'cluster-members': members('Member', 'cluster-types.ts', 'Cluster'),
     'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
   },
-  'docs/reference/benchmarks.md': measured('rates', 'applications', 'jobs', 'cloud', 'start'),
+  'docs/reference/benchmarks.md': measured('rates', 'jobs', 'start'),
   'docs/reference/commands.md': { commands },
   'docs/reference/node-consumer.md': {
     'consume-options': members('Option', '../client/api/consume-types.ts', 'ConsumeOptions'),

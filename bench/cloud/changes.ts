@@ -24,7 +24,6 @@ const quickRetention = ['log.retention.check.interval.ms=1000', 'log.segment.del
 
 export function rateAcrossChange(about: string, load: Load, change: Change): Case {
   return {
-    kind: 'change',
     about,
     layout: { ...change.layout, gibibytes: 5, settings: quickRetention },
     // Kafka's page cache would hide the change.
@@ -53,7 +52,7 @@ export function latencyAcrossChange(about: string, load: Application, change: Ch
         })
       }),
     )
-  return { kind: 'change', about, layout: change.layout, needsJava: true, measure }
+  return { about, layout: change.layout, needsJava: true, measure }
 }
 
 /**

@@ -7,7 +7,7 @@ const shape = { batchBytes: 1100, batchesPerRequest: 100, connections: 4 }
 
 /** Many partitions on a slow disk: their first records, then a start with an empty page cache after a crash, and after a stop. */
 export function coldStart(about: string): Case {
-  return { kind: 'cold-start', about, layout: { nodes: 1, caps: disks.p10 }, measure }
+  return { about, layout: { nodes: 1, caps: disks.p10 }, measure }
 }
 
 async function measure(trial: Trial): Promise<void> {

@@ -5,7 +5,7 @@ import { type Backlog, type Load, rateSampler, readBacklog, writeBacklog } from 
 import { mean } from './settling.ts'
 import type { Layout } from './testbed.ts'
 import { Producers } from './traffic.ts'
-import type { Case, Kind, Run, Trial } from './trial.ts'
+import type { Case, Run, Trial } from './trial.ts'
 
 /** The cases in which producers alone could fill the disks of three nodes. They show whether other work starves. */
 
@@ -16,18 +16,19 @@ const checkpoints = 'rookery_log_journal_checkpoints_total'
 
 /** Each run has a new cluster, because a node that did not catch up would spoil the next one. */
 export function fullDisksReturn(about: string, load: Load, megabytes: number): Case {
-  return fullDisksCase('full-return', about, async (trial) => {
+  const measure: Case['measure'] = async (trial) => {
     await trial.bed.createTopic('live', load.partitions)
     const aloneRate = await rateAlone(trial, load)
     await missRecords(trial, new Producers('live', load), 'live', megabytes)
     await using producers = new Producers('live', load).start()
     const work = async () => ({ 's to catch up': await bringBack(trial, Math.max(20, trial.scaled(90))) })
     trial.report(await underLoad(trial, [producers], work, { aloneRate, returningId }))
-  })
+  }
+  return { about, layout, measure }
 }
 
 export function fullDisksJournal(about: string, load: Load): Case {
-  return fullDisksCase('full-journal', about, async (trial) => {
+  const measure: Case['measure'] = async (trial) => {
     const { bed } = trial
     await bed.createTopic('live', load.partitions)
     await using producers = new Producers('live', load).start()
@@ -45,7 +46,8 @@ export function fullDisksJournal(about: string, load: Load): Case {
       })
       return { figures, series: { ...series, 'checkpoints, every 3 s': ended, 'MB of journal, every 3 s': sizes } }
     })
-  })
+  }
+  return { about, layout, measure }
 }
 
 /** A further producer overwrites 20 MB of keys as fast as it can. The cleaner has to read from the disk. */
@@ -73,12 +75,12 @@ export function fullDisksCompaction(about: string, load: Load): Case {
     })
     trial.report({ figures, series: { ...series, 'MB of the topic, every 2 s': sizes } })
   }
-  return { kind: 'full-compaction', about, layout: { ...layout, settings: ['log.cleaner.backoff.ms=500'] }, measure }
+  return { about, layout: { ...layout, settings: ['log.cleaner.backoff.ms=500'] }, measure }
 }
 
 export function fullDisksBacklog(about: string, load: Load, backlog: Backlog): Case {
   const maxSeconds = 20
-  return fullDisksCase('full-backlog', about, async (trial) => {
+  const measure: Case['measure'] = async (trial) => {
     const { bed } = trial
     await writeBacklog(trial, backlog)
     await bed.createTopic('live', load.partitions)
@@ -89,11 +91,8 @@ export function fullDisksBacklog(about: string, load: Load, backlog: Backlog): C
       await trial.pause(2)
       return underLoad(trial, [producers], () => readBacklog(trial, backlog, trial.scaled(maxSeconds)), { aloneRate })
     })
-  })
-}
-
-function fullDisksCase(kind: Kind, about: string, measure: Case['measure']): Case {
-  return { kind, about, layout, measure }
+  }
+  return { about, layout, measure }
 }
 
 async function rateAlone(trial: Trial, load: Load): Promise<number> {

@@ -36,11 +36,10 @@ export async function cloud(args: readonly string[]): Promise<void> {
   const kafka = needsJava || options.systems.includes('kafka') ? findKafka(options.kafkaJars) : undefined
   if (needsJava) checkProgram('javac', '-version', 'default-jdk-headless')
   const directory = useTemporaryDirectory()
-  const versions = { rookery: commitOf(options.checkout ?? import.meta.dirname), kafka: kafka?.version ?? '' }
-  const job: Job = { options, directory, program: await programOf(options), jars: kafka?.jars, versions }
+  const job: Job = { options, directory, program: await programOf(options), jars: kafka?.jars }
   await compile(directory, needsJava ? kafka?.jars : undefined)
 
-  console.log(`${machineText()}, commit ${versions.rookery}\n`)
+  console.log(`${machineText()}, commit ${commitOf(options.checkout ?? import.meta.dirname)}\n`)
   const measure = [process.execPath, join(sources, 'measure.ts'), JSON.stringify(job)]
   // The child ends when its input does, so it never outlives this process.
   const child = spawn('unshare', [...namespaces, ...measure], { stdio: ['pipe', 'inherit', 'inherit'] })

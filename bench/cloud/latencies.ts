@@ -46,7 +46,7 @@ export function latency(about: string, load: Application, seconds: number, layou
         return { figures: { ...latencyFigures(lap), ...distance, ...figures } }
       }),
     )
-  return { kind: 'latency', about, layout, needsJava: true, measure }
+  return { about, layout, needsJava: true, measure }
 }
 
 export function besideReaders(about: string, backlog: Backlog, layout: Layout): Case {
@@ -132,7 +132,7 @@ function secondsSince(startMs: number, hasEnded: boolean): number {
 }
 
 function besideCase(about: string, layout: Layout, measure: Case['measure']): Case {
-  return { kind: 'beside', about, layout, needsJava: true, measure }
+  return { about, layout, needsJava: true, measure }
 }
 
 async function alone(trial: Trial, application: JavaClients): Promise<Lap> {

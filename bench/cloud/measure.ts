@@ -1,8 +1,6 @@
 import { inspect } from 'node:util'
 import { figure } from '../report/numbers.ts'
-import { type Figures, mediansOf, type Row, resultsPath, storeRows } from '../report/rows.ts'
-import { companyFigure, companyText, hadCompany } from '../rig/company.ts'
-import { machineText } from '../rig/machine.ts'
+import { type Figures, mediansOf } from '../report/rows.ts'
 import { disks, scaledCaps } from './caps.ts'
 import { chosenCases, runsOn } from './cases.ts'
 import type { System } from './options.ts'
@@ -20,9 +18,8 @@ process.stdin.once('end', () => process.exit(1)).resume()
 for (const [name, chosen] of chosenCases(options.names)) {
   for (const system of options.systems.filter((each) => runsOn(chosen, each))) {
     try {
-      const row = await measureRow(name, chosen, system)
-      if (options.runs > 1) console.log(`${name} ${system}, median of ${options.runs}: ${textOf(mediansOf(row))}\n`)
-      if (options.save) save(row)
+      const medians = await measureCase(name, chosen, system)
+      if (options.runs > 1) console.log(`${name} ${system}, median of ${options.runs}: ${textOf(medians)}\n`)
     } catch (error) {
       console.error(`${name} ${system} failed: ${inspect(error)}`)
       process.exitCode = 1
@@ -31,7 +28,7 @@ for (const [name, chosen] of chosenCases(options.names)) {
 }
 process.exit()
 
-async function measureRow(name: string, { layout, measure }: Case, system: System): Promise<Row> {
+async function measureCase(name: string, { layout, measure }: Case, system: System): Promise<Figures> {
   const caps = scaledCaps(layout.caps ?? disks[options.disk], layout.nodes > 1 ? options.clusterCaps : 1)
   const unusual = [options.fileSystem === 'xfs' ? [] : options.fileSystem, options.hasBurst ? [] : 'no burst']
   const disk = [caps.name, ...unusual.flat()].join(', ')
@@ -48,25 +45,7 @@ async function measureRow(name: string, { layout, measure }: Case, system: Syste
     await bed.create(`${name}-${system}-run-${runs.length + 1}`)
     await measure(new Trial(bed, options.runs - runs.length, report))
   }
-  return {
-    case: `${name} on ${disk}`,
-    ...(system === 'kafka' ? { system: 'Kafka', version: job.versions.kafka } : { system: 'Rookery' }),
-    machine: machineText(),
-    commit: job.versions.rookery,
-    date: new Date().toISOString(),
-    samples: runs.map(({ figures }) => figures),
-    series: runs.flatMap(({ series }) => (series === undefined ? [] : [series])),
-  }
-}
-
-function save(row: Row): void {
-  const share = mediansOf(row)[companyFigure]! / 100
-  if (hadCompany(share)) {
-    console.error(`${row.case} ${row.system} was not stored: ${companyText(share)}`)
-    process.exitCode = 1
-  } else {
-    storeRows(resultsPath('cloud.jsonl'), [row])
-  }
+  return mediansOf({ samples: runs.map(({ figures }) => figures) })
 }
 
 function textOf(figures: Figures): string {

@@ -24,10 +24,6 @@ const options = [
   ),
   path('--keep <DIR>', 'leave the output of the nodes in DIR'),
   path('--kafka-jars <DIR>', 'in place of those of scripts/kafka-jars.sh'),
-  new Option(
-    '--save',
-    'merge each finished row into bench/results/cloud.jsonl; needs a machine that nothing else uses',
-  ).default(false),
 ]
 
 export const help = commandWith(usage, options).description('Runs all cases when no name is given.').helpInformation()
@@ -50,7 +46,6 @@ export interface CloudOptions {
   readonly scale: number
   readonly keep: string | undefined
   readonly kafkaJars: string | undefined
-  readonly save: boolean
 }
 
 /** Reads the arguments after `cloud`. Throws `UsageError`. */
@@ -63,8 +58,6 @@ export function parseCloudOptions(args: readonly string[]): CloudOptions | 'help
   const { values, names } = parse<Values>(commandWith(usage, options), args)
   if (values.help) return 'help'
   const { fs: fileSystem, burst: hasBurst, set: settings = [], ...rest } = values
-  if (values.save && values.scale !== 1) throw new UsageError("--save can't be used with --scale")
-  if (values.save && settings.length > 0) throw new UsageError("--save can't be used with --set")
   return { ...rest, names, fileSystem, hasBurst, settings }
 }
 

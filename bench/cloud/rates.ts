@@ -25,7 +25,6 @@ type Send = (megabytes: number) => Promise<{ readonly megabytes: number; readonl
 
 export function greatestRate(about: string, load: Load, megabytes: number, layout: Layout = { nodes: 1 }): Case {
   return {
-    kind: 'rate',
     about,
     layout,
     async measure(trial) {
@@ -37,7 +36,6 @@ export function greatestRate(about: string, load: Load, megabytes: number, layou
 
 export function javaRate(about: string): Case {
   return {
-    kind: 'rate',
     about,
     layout: { nodes: 1 },
     needsJava: true,
@@ -80,7 +78,6 @@ async function measureRate(trial: Trial, send: Send, warmUpMegabytes: number, me
 
 export function backlogAlone(about: string, backlog: Backlog): Case {
   return {
-    kind: 'backlog',
     about,
     layout: { nodes: 1 },
     async measure(trial) {

@@ -25,7 +25,6 @@ export interface Job {
   /** Kafka's jars; undefined if no case needs them. */
   readonly jars: string | undefined
   /** Rookery's commit, and Kafka's version. */
-  readonly versions: Readonly<Record<System, string>>
 }
 
 /** The machines of a case. Distances are round trips, and 1 ms when left out. */

@@ -19,22 +19,8 @@ export interface Run {
   readonly series?: Readonly<Record<string, readonly number[]>>
 }
 
-/** Cases of one kind report the same figures. */
-export type Kind =
-  | 'rate'
-  | 'latency'
-  | 'backlog'
-  | 'beside'
-  | 'cold-start'
-  | 'change'
-  | 'full-return'
-  | 'full-journal'
-  | 'full-compaction'
-  | 'full-backlog'
-
 export interface Case {
-  readonly kind: Kind
-  /** A few words for the manual's table. */
+  /** A few words for `--list`. */
   readonly about: string
   readonly layout: Layout
   readonly needsJava?: boolean

@@ -2,7 +2,7 @@ import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row, releaseText } from '../report/rows.ts'
 import { publishable } from '../report/table.ts'
-import { caseName, cold, kindOf, loads } from './cases.ts'
+import { caseName, kindOf, loads } from './cases.ts'
 import { outageKind } from './outage.ts'
 
 export function jobTables(rows: readonly Row[]): Table[] {
@@ -41,12 +41,8 @@ export function publishedJobTables(stored: readonly Row[]): string {
 }
 
 function tablesWithOrigin(rows: readonly Row[]): string {
-  const hadFixedWarmUp = rows.every((row) => row.isSteady === undefined && row.case !== cold.name)
-  const warmUp = hadFixedWarmUp
-    ? ", after a fixed warm-up of a few seconds, which is less than Rookery's nodes need"
-    : ''
   const runCount = Math.min(...rows.map(({ samples }) => samples.length))
-  const origin = `Medians of at least ${runCount} runs${warmUp}. ${originText(rows)}`
+  const origin = `Medians of at least ${runCount} runs. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
 }
 

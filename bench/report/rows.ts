@@ -23,10 +23,8 @@ export interface Row<Sample = Figures> {
   readonly version?: string | undefined
   readonly runSeconds?: number
   readonly warmUpSeconds?: number
-  /** False if the system was still warming up, or fell behind a fixed rate. No table or chart shows such figures. */
+  /** False if the system was still warming up. No table or chart shows such figures. */
   readonly isSteady?: boolean
-  /** Figures over time, for each run. */
-  readonly series?: readonly Readonly<Record<string, readonly number[]>>[]
   readonly notes?: readonly string[]
 }
 

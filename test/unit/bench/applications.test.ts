@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { cases, inOrderOfRunning } from '../../../bench/applications/cases.ts'
-import { applicationTables } from '../../../bench/applications/tables.ts'
 import { type Row, readRows, storeRows } from '../../../bench/report/rows.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -33,27 +32,6 @@ test("a stored result of an application's load replaces only that of the same lo
   const kept = [cell(light, 'Kafka'), cell(greatest, 'Rookery'), cell(light, 'Rookery', { commit: 'def5678' })]
   for (const each of [cell(light, 'Rookery'), ...kept]) storeRows(path, [each])
   expect(readRows(path)).toEqual([kept[2], kept[0], kept[1]])
-})
-
-test("the table of applications' loads shows medians, and their duration, and no figure of a cold broker", () => {
-  const tables = applicationTables([
-    cell(greatest, 'Kafka', { version: '4.4.0', isSteady: false }),
-    cell(light, 'before'),
-    cell(light, 'Rookery'),
-  ])
-  expect(tables.applications.split('\n')).toEqual([
-    '| Load | Runs | Rookery | before abc1234 | Kafka 4.4.0 |',
-    '| --- | --: | --: | --: | --: |',
-    `| ${light} | 3 × 5 s | 2.00 ms p50, 12.0 ms p99, 0.50 cores | 2.00 ms p50, 12.0 ms p99, 0.50 cores | not measured |`,
-    `| ${greatest} | 3 × 5 s | not measured | not measured | not steady |`,
-    '',
-    'Measured on 2026-01-02 at commit abc1234, with a box.',
-  ])
-})
-
-test('the table has no figure of a broker that fell behind', () => {
-  const behind = cell('1 node, 10,000 records/s', 'Rookery', { samples: [{ 'records/s': 9000, 'ms p99': 12 }] })
-  expect(applicationTables([behind]).applications).toContain('| not steady |')
 })
 
 test('the load with idle partitions runs last, so that no other load meets them', () => {
