@@ -199,7 +199,7 @@ describe.each(storages)('reset() in storage %s', (storage) => {
       await until(() => wanted.every((each) => received.includes(each)), `round ${round}: ${received}`)
       await broker.waitForGroup('readers', 'Stable', { members: 1, ...inTime })
       // This client commits its position again after a join, which must have ended before the next reset.
-      for (let i = 0; i < 2; i++) await new Promise((resolve) => stream.once('fetch', resolve))
+      for (let i = 0; i < 2; i++) await new Promise<void>((resolve) => stream.once('fetch', resolve))
     }
   })
 

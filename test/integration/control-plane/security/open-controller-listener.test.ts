@@ -4,7 +4,7 @@ import { ClusterProcesses, votersOf } from '../../../support/processes/cluster-p
 import { standardAuthorizer } from '../../../support/security/acls.ts'
 import { plainModule } from '../../../support/security/logins.ts'
 
-const accepted = { 'allow.open.controller.listener': true }
+const accepted = { 'allow.open.controller.listener': 'true' }
 
 /** Node 1 is the only voter, and node 2 is only a broker. */
 function prepare(): Promise<ClusterProcesses> {
