@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { connect } from '../../../../src/client.ts'
+import { openQueue, work } from '../../../../src/queue.ts'
 import { callConsole } from '../../../support/http/console.ts'
 import { type LoggedBroker, startLoggedBroker } from '../../../support/in-process/logged-broker.ts'
 import { rookeryInProcess } from '../../../support/in-process/rookery-in-process.ts'
@@ -46,5 +47,20 @@ test('`rookery transactions abort` is logged, and the start of a producer withou
   await expect(aborted).rejects.toThrow(/fenced/i)
   expect(linesOf(node)).toMatchObject([
     { by: 'ANONYMOUS', clientId: 'rookery-cli', resource: 'transactional id billing', value: { result: 'abort' } },
+  ])
+})
+
+test('clearing a queue is logged with the number of its jobs, and cancelling one job is not', async () => {
+  await using node = await startLoggedBroker({ topics: ['jobs'] })
+  const target = { bootstrapServers: node.broker.bootstrapServers, topic: 'jobs' }
+  await (await work({ ...target, group: 'workers' }, () => undefined)).stop()
+  await using queue = await openQueue(target)
+  await queue.addMany([{ value: 1 }, { value: 2 }, { value: 3, delay: '1d' }, { value: 4, id: 'one', delay: '1d' }])
+  const setupCount = linesOf(node).length
+  await queue.cancel('one')
+  for (const state of ['waiting', 'waiting', 'scheduled'] as const) await queue.clear(state)
+  expect(linesOf(node).slice(setupCount)).toMatchObject([
+    { by: 'ANONYMOUS', resource: 'group workers', value: { partition: 'jobs-0', jobs: 2 } },
+    { by: 'ANONYMOUS', resource: 'partition jobs.scheduled-0', value: { jobs: 1 } },
   ])
 })

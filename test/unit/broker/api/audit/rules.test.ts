@@ -11,13 +11,13 @@ const exempt = {
   'the traffic of producers and consumers': [
     ...['Produce', 'AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn'],
     ...['JoinGroup', 'SyncGroup', 'Heartbeat', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat', 'ShareAcknowledge'],
-    ...['ChangeJobs', 'ClearJobs'],
     ...['SaslHandshake', 'SaslAuthenticate', 'FindCoordinator', 'ApiVersions', 'OffsetForLeaderEpoch'],
   ],
   'the traffic of brokers': [
     ...['Replicate', 'Relay', 'InitializeShareGroupState', 'WriteShareGroupState', 'DeleteShareGroupState'],
   ],
   'always refused': ['CreateDelegationToken', 'RenewDelegationToken', 'ExpireDelegationToken'],
+  'tested on a real broker, in `integration/control-plane/security/audit.test.ts`': ['ChangeJobs'],
   'logged by its handler': ['Metadata', 'InitProducerId'],
 }
 const onlyReads = /^(Describe|List|Read)|(Describe|Fetch)$/
@@ -101,6 +101,15 @@ const samples: Readonly<Record<string, readonly [number, object, string, unknown
     { 'orders-0': 3 },
   ],
   DeleteShareGroupOffsets: [0, { groupId: 'jobs', topics: [{ topicName: 'orders' }] }, 'group jobs', { orders: null }],
+  ClearJobs: [
+    0,
+    {
+      ...{ groupId: 'jobs', topicId: topicId(0), partition: 0, fromOffset: 3, endOffset: 3, listsRetries: false },
+      ...{ ranges: [{ firstOffset: 0, lastOffset: 2 }], jobOffsets: [0, 1, 2] },
+    },
+    'group jobs',
+    { partition: 'orders-0', jobs: 2 },
+  ],
   LeaveGroup: [
     4,
     { groupId: 'billing', members: [{ memberId: '', groupInstanceId: 'pod-1' }] },
@@ -192,6 +201,7 @@ function broker() {
   Object.assign(services.strayLogs, { discard: async () => true })
   Object.assign(node.logDirectories, { move: async () => 'moving' })
   Object.assign(services.shareGroups, { resetOffsets: shareDone, deleteOffsets: shareDone })
+  Object.assign(services.share, { clear: async () => ({ ok: true, endedOffsets: [0, 2], nextRanges: [] }) })
   Object.assign(groups, {
     offsetCommit: async () => done,
     offsetDelete: async () => done,
