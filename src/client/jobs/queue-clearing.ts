@@ -19,6 +19,7 @@ import {
   listOffsets,
   seesAllGroups,
 } from '../engine/index.ts'
+import { anyDeletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
 import { releaseJob, type TermsJob, termsJobOf } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
@@ -168,7 +169,12 @@ class Clearing {
   /** Without a group, the jobs end with their records. */
   async #clearUnread(partition: TopicPartition, bounds: Bounds): Promise<void> {
     const startOffset = (await listOffsets(this.#cluster, [partition], earliest)).get(partitionName(partition))!
-    for (let firstOffset = startOffset; firstOffset < bounds.endOffset; firstOffset += offsetsPerStep) {
+    // The jobs that a deleted group has finished keep their ids.
+    const marks = await anyDeletionMarksOf(this.#cluster, partition.topic, this.#queue.groupId)
+    const finished = marks.flatMap((each) => (each.partition === partition.partition ? each.startOffset : []))
+    const openOffset = Math.min(Math.max(startOffset, ...finished), bounds.endOffset)
+    if (openOffset > startOffset) await deleteRecords(this.#cluster, [{ ...partition, beforeOffset: openOffset }])
+    for (let firstOffset = openOffset; firstOffset < bounds.endOffset; firstOffset += offsetsPerStep) {
       const lastOffset = Math.min(firstOffset + offsetsPerStep, bounds.endOffset) - 1
       const { ranges, jobs } = await this.#prepare(partition, [{ firstOffset, lastOffset }], bounds)
       // Only the records before the first job that stays can be deleted.

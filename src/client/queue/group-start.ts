@@ -12,14 +12,13 @@
  */
 import { partitionName, RookeryError, suggested, type TopicPartition, type Uuid } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
-import { apis, ErrorCode } from '../../foundation/protocol/index.ts'
+import { ErrorCode } from '../../foundation/protocol/index.ts'
 import {
   alterConfigs,
   alterShareOffsets,
   type Cluster,
   type ConfigEntry,
   earliest,
-  expectNoError,
   type FetchedRecord,
   fetchCommitted,
   fetchShareOffsets,
@@ -30,7 +29,7 @@ import {
   RequestRefusedError,
   type ShareOffset,
 } from '../engine/index.ts'
-import { readRanges } from '../jobs/index.ts'
+import { deletionMarksOf, readRanges } from '../jobs/index.ts'
 import { QueueError } from './errors.ts'
 import { type GroupSettings, offsetResetKey } from './group-settings.ts'
 import { withGrants } from './permissions.ts'
@@ -68,9 +67,9 @@ export class GroupStart {
     for (const topic of this.#topics) this.#topicIds.set(topic, (await this.#cluster.topic(topic)).topicId)
     const offsets = await offsetsOf(this.#cluster, group)
     await this.#noteLastRecords(offsets)
-    const deleted = await findDeleted(this.#cluster, group, this.#unreadIn(offsets))
+    const [deleted] = await deletionMarksOf(this.#cluster, [group], this.#unreadIn(offsets))
     if (deleted !== undefined)
-      throw fromRequired(`Group ${group} was deleted, and ${deleted} still has records that it had finished`)
+      throw fromRequired(`Group ${group} was deleted, and ${deleted.topic} still has records that it had finished`)
     // A group that reads other topics has the setting from its own workers, and nobody has chosen it for a further topic.
     if (offsets.length === 0 && this.#settings.offsetReset?.source === 'group') return
     const finished = await findFinished(this.#cluster, group, await this.#partitionsOf(this.#unreadIn(offsets)))
@@ -239,24 +238,6 @@ function fromRequired(cause: string): QueueError {
   const choice =
     "Pass from: 'earliest' to run all of them, or from: 'latest' to run only the jobs that are added from now on"
   return new QueueError('FROM_REQUIRED', `${cause}. ${choice}`)
-}
-
-/** One of `names` that still has a record which the group had finished before it was deleted. Kafka keeps no such mark. */
-async function findDeleted(cluster: Cluster, groupId: string, names: readonly string[]): Promise<string | undefined> {
-  if (names.length === 0) return undefined
-  const topics = names.map((topicName) => ({ topicName, partitions: [] }))
-  const marks = await cluster.retrying(async () => {
-    const request = { groups: [{ groupId, topics }], asksLeader: true, asksDeletions: true }
-    const [group] = (await (await cluster.any()).call(apis.DescribeShareGroupOffsets, request)).groups
-    return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
-      partitions.flatMap(({ partitionIndex: partition, deletedEndOffset, errorCode }) => {
-        expectNoError(`Offsets of group ${groupId}`, errorCode)
-        return deletedEndOffset > 0 ? { topic, partition, deletedEndOffset } : []
-      }),
-    )
-  })
-  const firsts = marks.length === 0 ? undefined : await listOffsets(cluster, marks, earliest)
-  return marks.find((each) => firsts!.get(partitionName(each))! < each.deletedEndOffset)?.topic
 }
 
 /** False if the record's topic was emptied or created again, so that all its jobs are new. */

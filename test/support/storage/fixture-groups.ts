@@ -72,7 +72,8 @@ export async function newGroupsOf(client: KafkaClient): Promise<{ newGroups?: ob
     shareOffsets: (await offsets()).topics.map((topic) => ({
       ...topic,
       partitions: topic.partitions.map(
-        ({ acquired: _, jobs: __, progress: ___, deletedEndOffset: ____, ...stored }) => stored,
+        ({ acquired: _, jobs: __, progress: ___, deletedEndOffset: ____, deletedStartOffset: _____, ...stored }) =>
+          stored,
       ),
     })),
     shareStart: (await client.request(apis.DescribeConfigs, 4, { resources })).results[0]!.configs[0]!.value,

@@ -158,7 +158,11 @@ async function findDeletions(
     const partitions = summaries.map((summary, partitionIndex) => ({
       ...{ partitionIndex, startOffset: -1, leaderEpoch: 0 },
       ...(summary.ok
-        ? { errorCode: ErrorCode.NONE, deletedEndOffset: summary.deletedEndOffset ?? -1 }
+        ? {
+            errorCode: ErrorCode.NONE,
+            deletedStartOffset: summary.deletedStartOffset ?? -1,
+            deletedEndOffset: summary.deletedEndOffset ?? -1,
+          }
         : errorFieldsOf(ErrorCode[summary.error])),
     }))
     topics.push({ topicName, topicId, partitions })

@@ -2,7 +2,7 @@
  * Remembers how far deleted share groups had got. A topic keeps its finished jobs, so the next worker of such a group would run
  * them all again. With the mark it asks where to begin.
  */
-import { type Offset, stringBytes } from '../../../foundation/base/index.ts'
+import { stringBytes } from '../../../foundation/base/index.ts'
 import { isFinished } from '../../../foundation/jobs/index.ts'
 import type { SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf, type DeletionRecord, type ShareSnapshot } from './records.ts'
@@ -24,8 +24,8 @@ export class DeletionMarks {
     this.sizeBytes += bytesOf(name)
   }
 
-  endOffsetOf(key: SharePartitionKey): Offset | undefined {
-    return this.#marks.get(coordinatorKeyOf(key))?.deletion?.endOffset
+  get(key: SharePartitionKey): DeletionRecord['deletion'] {
+    return this.#marks.get(coordinatorKeyOf(key))?.deletion ?? null
   }
 
   /** The records that go with the deletion of a state. */
@@ -39,7 +39,7 @@ export class DeletionMarks {
       removals.push({ key: mark.key, deletion: null })
       excessBytes -= bytesOf(name)
     }
-    return [...removals, { key, deletion: { endOffset } }]
+    return [...removals, { key, deletion: { startOffset, endOffset } }]
   }
 
   tombstones(isRemoved: (key: SharePartitionKey) => boolean): DeletionRecord[] {

@@ -21,6 +21,8 @@ export interface ShareStateSummary {
   readonly deliveryCompleteCount: number
   /** Only without a start offset: a deleted state of this share partition had finished records up to here, exclusive. */
   readonly deletedEndOffset?: Offset
+  /** The start offset of that state. */
+  readonly deletedStartOffset?: Offset
 }
 
 /**

@@ -54,6 +54,22 @@ test('the next worker of a deleted group must say where to begin, also after a r
   expect(values()).toEqual(['done', 'new'])
 })
 
+test("a deleted group's finished jobs make the count an upper bound, and keep their ids through a clear", async () => {
+  const { run, simulation, cluster, queue, workOff, values } = await setUpTracked()
+  const add = (id: string) => run(queue.add(id, { id, unique: { for: '1d' } }))
+  await add('done').then(() => workOff(() => undefined))
+  await add('waits').then(() => simulation.runFor(500))
+  await run(deleteGroup(cluster, 'workers'))
+  for (const group of [undefined, 'workers'])
+    expect(await run(queue.counts(group))).toMatchObject({ waiting: 2, upperBounds: ['waiting'] })
+  expect(await run(queue.clear('waiting'))).toEqual({ cleared: 1 })
+  await add('done').then(() => add('waits'))
+  await simulation.runFor(500)
+  expect(await run(queue.counts())).toEqual({ waiting: 1, running: 0, scheduled: 0, failed: 0 })
+  await workOff(() => undefined)
+  expect(values()).toEqual(['done', 'waits'])
+})
+
 test('the failed jobs of a deleted group can still be listed and cleared', async () => {
   const { run, cluster, queue, workOff } = await setUpTracked()
   await run(queue.add('fails')).then(() => workOff(reject))
