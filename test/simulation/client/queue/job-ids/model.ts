@@ -258,7 +258,7 @@ class Model {
       case 'rest': {
         const isAsSeen = operation.isHeld === (state.holder !== undefined) && operation.delayed === state.later
         const isQuiet = dueJobs(state).length === 0 && this.expiries(state, Number.MAX_VALUE).length === 0
-        return endIf(isAsSeen && isQuiet && this.#queued.keys().every((job) => has(state, job, 'queued')))
+        return endIf(isAsSeen && isQuiet && [...this.#queued.keys()].every((job) => has(state, job, 'queued')))
       }
     }
   }
