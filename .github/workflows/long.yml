@@ -33,6 +33,10 @@ jobs:
         with:
           go-version-file: test/apps/franz-go/go.mod
           cache: false
+      - uses: actions/setup-java@v5 # so is its JDK
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
