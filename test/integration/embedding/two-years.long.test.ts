@@ -23,6 +23,8 @@ const endDays = 7 * Number(process.env.ROOKERY_AGING_WEEKS ?? 105)
 const config = {
   ...standardAuthorizer,
   'super.users': 'User:ANONYMOUS',
+  // By default, abandoned groups gather for a year, and would hide a leak.
+  'offsets.retention.minutes': 7 * 24 * 60,
   'offsets.topic.num.partitions': 2,
   'transaction.state.log.num.partitions': 2,
   'share.coordinator.state.topic.num.partitions': 2,
