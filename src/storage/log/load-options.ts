@@ -1,11 +1,11 @@
 import type { Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
 import type { KnownOffsets } from './directory/known-offsets.ts'
-import type { CutTransaction, DoubtReason, Marks } from './directory/replica-marks.ts'
+import type { CutTransaction, DoubtReason, Marks, SegmentCount } from './directory/replica-marks.ts'
 import type { LogEnvironment } from './environment.ts'
 
 /** The facts from outside a log's folder that show removed segments. */
-export interface SegmentRecords extends Pick<Marks, 'segmentCount' | 'mayHaveGaps' | 'uploadedOffset'> {
+export interface SegmentRecords extends SegmentCount, Pick<Marks, 'mayHaveGaps' | 'uploadedOffset'> {
   /** The checkpoint of the log starts was not lost, so a log without a line starts at 0. */
   readonly hasAllLogStarts: boolean
 }

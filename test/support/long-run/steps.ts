@@ -30,6 +30,7 @@ const foundSeeds: readonly string[] = [
   '--swarm --from 13950419',
   '--swarm --from 13950468',
   '--swarm --from 13960048',
+  '--swarm --from 16300471',
   '--procedures --from 13650120',
   '--disasters --from 13640040',
   '--disasters --from 13640297',

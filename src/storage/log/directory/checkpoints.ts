@@ -109,8 +109,9 @@ export class Checkpoints {
     for (const [name, { log }] of replicas.allOpened()) {
       const own = marks.get(name)
       const count = minSegmentCountOf(log, own)
-      hasCounts ||= (count ?? own.segmentCount) !== undefined
-      if (count !== own.segmentCount) marks.noteSegmentCount(name, count)
+      if ((count.segmentCount ?? own.segmentCount) === undefined) continue
+      hasCounts = true
+      marks.noteSegmentCount(name, count)
     }
     if (hasCounts) await marks.save()
   }

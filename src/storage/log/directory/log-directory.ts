@@ -258,7 +258,7 @@ export class LogDirectory implements LogHost {
       isLogStartUnverified: fault.offsets.isLogStartUnverified,
     }
     this.marks.doubt(name, 'damaged')
-    this.marks.noteSegmentCount(name, undefined)
+    this.marks.noteSegmentCount(name, {})
     if (end !== undefined) this.marks.noteCutTransactions(name, await this.#transactionsAt(name, fault, end))
     await this.marks.save()
     const hasFolder = (await this.#environment.platform.files.kindOf(join(this.path, name))) !== undefined
@@ -590,8 +590,8 @@ export class LogDirectory implements LogHost {
       if (this.#error === undefined) {
         await this.checkpoints.saveBounds()
         for (const log of sound) {
-          const count = countSegments(log.segments, log.localStartOffset)
-          if (log.segments.length > 2) this.marks.noteSegmentCount(partitionName(log), count)
+          const segmentCount = countSegments(log.segments, log.localStartOffset)
+          if (log.segments.length > 2) this.marks.noteSegmentCount(partitionName(log), { segmentCount })
         }
         await this.checkpoints.saveMarks()
         const marker = JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 })

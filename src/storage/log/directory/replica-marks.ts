@@ -31,6 +31,8 @@ export interface Marks {
   readonly uploadedOffset?: Offset | undefined
   /** The log's segments with records at a clean stop, and else a lower bound. See `integrity/removed-segments.ts`. */
   readonly segmentCount?: number | undefined
+  /** The base offset of the last segment that a lower bound covers. Undefined if the count is of all. An earlier release drops it. */
+  readonly lastCountedOffset?: Offset | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
   /** The log ends these when it leads, if they are still open. An earlier release drops the mark. */
@@ -40,6 +42,8 @@ export interface Marks {
   /** See `LogManager.noteAssigned`. An earlier release drops it when it stores the marks. */
   readonly assignment?: Assignment | undefined
 }
+
+export type SegmentCount = Pick<Marks, 'segmentCount' | 'lastCountedOffset'>
 
 /** The metadata that last assigned a replica to this broker. */
 export interface Assignment {
@@ -190,7 +194,8 @@ export class ReplicaMarks {
 
   /** The files that the id belonged to have left this directory. */
   forgetTopicId(name: string): void {
-    this.#set(name, { topicId: undefined, mayHaveGaps: undefined, segmentCount: undefined })
+    this.#set(name, { topicId: undefined, mayHaveGaps: undefined })
+    this.noteSegmentCount(name, {})
   }
 
   /** Once the mark is true it outlasts a change of the topic's settings, as the gaps do. */
@@ -198,9 +203,9 @@ export class ReplicaMarks {
     if (this.get(name).mayHaveGaps !== true) this.#set(name, { mayHaveGaps })
   }
 
-  /** Undefined before the log's files change. */
-  noteSegmentCount(name: string, segmentCount: number | undefined): void {
-    this.#set(name, { segmentCount })
+  /** Pass no count before the log's files change. */
+  noteSegmentCount(name: string, { segmentCount, lastCountedOffset }: SegmentCount): void {
+    this.#set(name, { segmentCount, lastCountedOffset })
   }
 
   noteUploaded(name: string, endOffset: Offset): void {
@@ -294,6 +299,7 @@ function textOf(marks: Marks): string {
   add('gap', marks.gapOffset)
   add('sparse', marks.mayHaveGaps)
   add('segments', marks.segmentCount)
+  add('counted', marks.lastCountedOffset)
   add('scrubbed', marks.scrubbedMs)
   add('uploaded', marks.uploadedOffset)
   add('ending', marks.cutTransactions?.map((each) => `${each.producerId}@${each.firstOffset}@${each.result}`).join(','))
@@ -303,8 +309,9 @@ function textOf(marks: Marks): string {
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, held, gap, sparse, segments, scrubbed, uploaded, ending, resumes, assigned } =
-    Object.fromEntries(fields.map((field) => field.split('=')))
+  const values = Object.fromEntries(fields.map((field) => field.split('=')))
+  const { id, doubt, unsynced, damaged, held, gap, sparse, segments, counted } = values
+  const { scrubbed, uploaded, ending, resumes, assigned } = values
   const [topicId, position, epoch = -1] = assigned?.split('@') ?? []
   return {
     assignment: position === undefined ? undefined : { topicId, position, leaderEpoch: Number(epoch) as LeaderEpoch },
@@ -316,6 +323,7 @@ function marksOf(fields: readonly string[]): Marks {
     gapOffset: gap === undefined ? undefined : Number(gap),
     mayHaveGaps: sparse === undefined ? undefined : sparse === 'true',
     segmentCount: segments === undefined ? undefined : Number(segments),
+    lastCountedOffset: counted === undefined ? undefined : Number(counted),
     uploadedOffset: uploaded === undefined ? undefined : Number(uploaded),
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
     cutEndOffset: resumes === undefined ? undefined : Number(resumes),

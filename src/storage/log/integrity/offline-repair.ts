@@ -96,7 +96,7 @@ export async function executeRepair(
     await marks.read(files, directory, () => true)
     for (const name of marks.names()) if (!before.get(name)?.awaitsRepair) marks.stopAwaitingRepair(name)
     for (const name of choices.acceptsLoss === true ? names : []) {
-      marks.noteSegmentCount(name, undefined)
+      marks.noteSegmentCount(name, {})
       marks.noteGaps(name, true)
     }
     await marks.save()
@@ -130,7 +130,7 @@ export async function executeRepair(
       const { partition, end } = repair
       marks.noteCutTransactions(partition, repair.transactions)
       marks.noteCutEnd(partition, Math.max(repair.syncedOffset, await endBeforeCut(environment, directory, partition)))
-      marks.noteSegmentCount(partition, undefined)
+      marks.noteSegmentCount(partition, {})
       await marks.save()
       const hasRest = end !== null && repair.cutBytes > 0
       done.push(hasRest ? { ...repair, keptIn: await cutPartition(environment, path, end, 'repaired') } : repair)

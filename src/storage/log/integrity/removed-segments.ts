@@ -4,11 +4,12 @@
  * - The oldest ones: every real removal stores the log start first. So the first segment must not begin above the stored start.
  * - One in the middle: a new segment begins at the log end, so only compaction leaves a gap between two segments. A clean stop notes
  *   the number of segments. If that differs or is missing, the end of each segment is read. The gaps of a log that may have been
- *   compacted prove nothing by themselves, so such a log keeps a lower bound of that number while it runs.
+ *   compacted prove nothing by themselves, so such a log keeps a lower bound of that number while it runs. The bound names its
+ *   last segment, or each later one would make up for one that was removed.
  * - The newest ones are not looked for here. The log then ends below its recovery point, which is damage.
  */
 import type { Offset } from '../../../foundation/base/index.ts'
-import type { Marks } from '../directory/replica-marks.ts'
+import type { Marks, SegmentCount } from '../directory/replica-marks.ts'
 import type { RemovedRange } from '../errors.ts'
 import type { SegmentRecords } from '../load-options.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -29,16 +30,17 @@ interface OpenLog extends Readonly<Record<'recoveryPoint' | 'localStartOffset' |
 }
 
 /**
- * `Marks.segmentCount` of an open log: no crash leaves it fewer segments. Undefined if its gaps show a removal anyway. The start of
+ * `Marks.segmentCount` of an open log: no crash leaves it fewer segments. There is none if its gaps show a removal anyway. The start of
  * a tiered log moves without a checkpoint, so it has no such bound.
  */
-export function minSegmentCountOf(log: OpenLog, { mayHaveGaps }: Marks): number | undefined {
+export function minSegmentCountOf(log: OpenLog, { mayHaveGaps }: Marks): SegmentCount {
   const { segments, recoveryPoint } = log
-  if (segments.length <= 2 || (mayHaveGaps !== true && log.cleanedOffset < 0) || log.usedTiering) return undefined
+  if (segments.length <= 2 || (mayHaveGaps !== true && log.cleanedOffset < 0) || log.usedTiering) return {}
   const synced = segments.filter(({ baseOffset }) => baseOffset < recoveryPoint)
   const startOffset = log.localStartOffset
   const isLastDeleted = (segments[synced.length]?.baseOffset ?? Infinity) <= startOffset
-  return isLastDeleted ? 0 : Math.max(0, countSegments(synced, startOffset) - log.leavingSegmentCount)
+  const segmentCount = isLastDeleted ? 0 : Math.max(0, countSegments(synced, startOffset) - log.leavingSegmentCount)
+  return { segmentCount, lastCountedOffset: synced.at(-1)?.baseOffset }
 }
 
 /** `segments` are those from the local start on. */
@@ -48,11 +50,12 @@ export async function findRemovedRanges(
   records: SegmentRecords,
   readsAfterCrash: boolean,
 ): Promise<RemovedRange[]> {
-  const { segmentCount, mayHaveGaps } = records
+  const { segmentCount, lastCountedOffset = Infinity, mayHaveGaps } = records
+  const counted = segments.filter(({ baseOffset }) => baseOffset <= lastCountedOffset)
   const mayLackSegments =
     segmentCount === undefined
       ? readsAfterCrash && mayHaveGaps === false && log.cleanedOffset < 0
-      : countSegments(segments, log.localStartOffset) < segmentCount
+      : countSegments(counted, log.localStartOffset) < segmentCount
   const ranges = [...rangeBefore(log, segments[0]!, records), ...(mayLackSegments ? await gapsIn(log, segments) : [])]
   // A segment that has left its indexes gets a verdict of its own.
   return ranges.filter(({ startOffset }) => !log.listed.orphans.includes(startOffset))

@@ -193,10 +193,13 @@ function noticeableSegments({ host: { disk } }: Server, folder: string) {
     return text.split('\n').find((line) => line.startsWith(`${folder.replace(/-(\d+)$/, ' $1')} `)) ?? ''
   }
   const recoveryPoint = Number(lineIn(recoveryPointFile).split(' ')[2] ?? 0)
-  const showsGaps = /sparse=false|segments=/.test(lineIn('replica-marks-checkpoint'))
+  const marks = lineIn('replica-marks-checkpoint')
+  const lastCountedOffset = Number(/counted=(\d+)/.exec(marks)?.[1] ?? Infinity)
   return paths.flatMap((path, index) => {
     const place = index === paths.length - 1 ? 'newest' : index === 0 ? 'oldest' : 'middle'
-    const shows = { oldest: true, middle: showsGaps, newest: Number(path.slice(-24, -4)) < recoveryPoint }
+    const baseOffset = Number(path.slice(-24, -4))
+    const middle = /segments=/.test(marks) ? baseOffset <= lastCountedOffset : /sparse=false/.test(marks)
+    const shows = { oldest: true, middle, newest: baseOffset < recoveryPoint }
     return paths.length > 1 && shows[place] ? [{ place, stem: path.slice(0, -3) } as const] : []
   })
 }

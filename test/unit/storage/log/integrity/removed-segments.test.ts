@@ -9,15 +9,19 @@ const batch = (key: number) =>
 const compacted = { 'internal.segment.bytes': 5 * batch(0).length, 'cleanup.policy': 'compact' }
 
 test.each([
-  ['notices a removed middle segment', /0{19}5\./, true],
-  ['finds nothing missing otherwise', /^$/, false],
-])('after a crash, a compacted log %s', async (_, removed, isNoticed) => {
+  ['notices a removed middle segment', /0{19}5\./, 0, true],
+  ['notices it also if it has got new segments since its checkpoint', /0{19}5\./, 10, true],
+  ['finds nothing missing otherwise', /^$/, 0, false],
+  ['finds nothing missing beside new segments', /^$/, 10, false],
+])('after a crash, a compacted log %s', async (_, removed, laterCount, isNoticed) => {
   const stage = await DiskStage.start({ keys: inCluster })
   const log = await stage.open(oldId, compacted)
   for (let key = 0; key < 18; key++) appended(log, batch(key))
   await stage.run(log.flush())
   log.setHighWatermark(log.logEndOffset)
   await stage.simulation.runFor(130_000)
+  for (let key = 18; key < 18 + laterCount; key++) appended(log, batch(key))
+  await stage.run(log.flush())
   kill(stage)
   lose(stage, removed)
   await stage.start()
