@@ -32,6 +32,7 @@ const foundSeeds: readonly string[] = [
   '--swarm --from 13960048',
   '--swarm --from 16300471',
   '--procedures --from 13650120',
+  '--procedures --from 16500014',
   '--disasters --from 13640040',
   '--disasters --from 13640297',
   '--disasters --from 13640389',

@@ -58,13 +58,17 @@ export class Application {
       this.hasSkipped ||= code === 'JOBS_SKIPPED'
       if (code !== undefined) this.#tell(`${code}: ${message}`)
     }
+    const onJobError = (error: unknown, job?: Job) => {
+      if (job !== undefined && (error as { code?: string }).code === 'LOCK_LOST') this.#judge.onLockLost(job.json())
+      onError(error)
+    }
     const client = await connectOn(this.#platform, options)
     const queue = await openQueueOn(this.#platform, { ...options, topic: 'jobs' })
     const tracked = await openQueueOn(this.#platform, { ...options, topic: 'jobs', track })
     const [worker, copier] = await Promise.all([
       workOn(
         this.#platform,
-        { ...options, topic: ['jobs', 'backlog'], group: 'workers', concurrency: 4, onError },
+        { ...options, topic: ['jobs', 'backlog'], group: 'workers', concurrency: 4, onError: onJobError },
         (job) => this.#handle(job),
       ),
       client.consume(

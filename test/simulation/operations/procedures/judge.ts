@@ -39,6 +39,8 @@ interface Item {
 interface Run {
   readonly atMs: number
   storedMs: number
+  /** The worker has reported that, so it stored no end for this run. */
+  hasLostLock?: true
 }
 
 interface TableWrite {
@@ -95,6 +97,11 @@ export class Judge {
   onRun(value: string): void {
     const run = { atMs: this.#now(), storedMs: Number.POSITIVE_INFINITY }
     this.#runs.set(value, [...(this.#runs.get(value) ?? []), run])
+  }
+
+  onLockLost(value: string): void {
+    const run = this.#runs.get(value)?.at(-1)
+    if (run !== undefined) run.hasLostLock = true
   }
 
   /** A retry adds its job anew. It is also work that must not come up again, as it would if the job were listed once more. */
@@ -232,6 +239,8 @@ export class Judge {
     for (const [value, { fails, topic, ackMs }] of this.#items) {
       const lastRun = this.#runs.get(value)?.at(-1)
       if (fails !== true || lastRun === undefined) continue
+      // Only the holder of a lock writes a letter. So this job was still unfinished when its record went.
+      if (lastRun.hasLostLock && !counts.has(value) && this.#mayBeLost({ state: 'jobs', topic, ackMs })) continue
       const letter = { state: 'jobs', topic: 'dlq.workers', ackMs: lastRun.storedMs } as const
       // A letter is older than the end of its job.
       const mayLack = this.#mayBeLost(letter) || this.#mayBeLost({ ...letter, ackMs: lastRun.atMs })
