@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { partitionFor } from '../../src/broker/coordinators/runtime/index.ts'
+import { partitionFor } from '../../src/foundation/config/index.ts'
 import { startKafkaBroker } from '../support/processes/kafka-broker.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { rookery } from '../support/processes/rookery-process.ts'

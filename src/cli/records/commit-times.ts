@@ -1,5 +1,4 @@
 import { groupRecordCodec } from '../../broker/coordinators/group/index.ts'
-import { partitionFor } from '../../broker/coordinators/runtime/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
@@ -10,7 +9,7 @@ import {
   startingOffsets,
 } from '../../client/engine/index.ts'
 import { partitionName, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
-import { offsetsTopic } from '../../foundation/config/index.ts'
+import { offsetsTopic, partitionFor } from '../../foundation/config/index.ts'
 
 /** The search gives up after so many records, over all partitions. */
 const maxSearchedRecords = 500_000

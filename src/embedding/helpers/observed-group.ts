@@ -1,6 +1,6 @@
-import { partitionFor, textOf } from '../../broker/coordinators/runtime/index.ts'
+import { textOf } from '../../broker/coordinators/runtime/index.ts'
 import { counted } from '../../foundation/base/index.ts'
-import { offsetsTopic } from '../../foundation/config/index.ts'
+import { offsetsTopic, partitionFor } from '../../foundation/config/index.ts'
 import { ConsumerProtocolAssignment, decodeVersioned } from '../../foundation/protocol/index.ts'
 import { listed } from './errors.ts'
 import type { Observation } from './observation.ts'

@@ -15,6 +15,16 @@ export function isInternalTopic(name: string): boolean {
   return name === offsetsTopic || name === transactionsTopic || name === shareStateTopic
 }
 
+/**
+ * The partition of an internal topic that holds a key, as Kafka picks it: Java's `String.hashCode` without its sign (and
+ * 0 for the one value whose sign cannot be taken), modulo the partitions.
+ */
+export function partitionFor(key: string, partitionCount: number): number {
+  let hash = 0
+  for (let i = 0; i < key.length; i++) hash = (Math.imul(31, hash) + key.charCodeAt(i)) | 0
+  return hash === -(2 ** 31) ? 0 : Math.abs(hash) % partitionCount
+}
+
 /** A coordinator's topic, as it is created at its first use. */
 export interface InternalTopic {
   readonly name: string

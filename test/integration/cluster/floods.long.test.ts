@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFailed, test } from 'vitest'
-import { partitionFor } from '../../../src/broker/coordinators/runtime/index.ts'
+import { partitionFor } from '../../../src/foundation/config/index.ts'
 import { KafkaClient } from '../../../src/foundation/network/index.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { apis, ErrorCode } from '../../../src/foundation/protocol/index.ts'

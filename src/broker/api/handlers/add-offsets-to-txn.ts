@@ -1,6 +1,5 @@
-import { offsetsTopic } from '../../../foundation/config/index.ts'
+import { offsetsTopic, partitionFor } from '../../../foundation/config/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
-import { partitionFor } from '../../coordinators/runtime/index.ts'
 import { producerOf } from '../../coordinators/transaction/index.ts'
 import { defineApi } from '../api.ts'
 import { transactionErrorCode } from '../errors.ts'

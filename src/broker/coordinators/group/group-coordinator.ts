@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Uuid } from '../../../foundation/base/index.ts'
-import { offsetsTopic } from '../../../foundation/config/index.ts'
+import { offsetsTopic, partitionFor } from '../../../foundation/config/index.ts'
 import {
   type HeapBudget,
   nextTurn,
@@ -21,7 +21,6 @@ import {
   type Outcome,
   type PartitionStore,
   type ProducerRefusal,
-  partitionFor,
   type RuntimeFailure,
   type RuntimeResult,
   type Ticket,

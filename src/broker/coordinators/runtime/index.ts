@@ -41,7 +41,7 @@ export {
   textBytes,
   textOf,
 } from './kept-text.ts'
-export { partitionFor, partitionHolding } from './partition-for.ts'
+export { partitionHolding } from './partition-holding.ts'
 export type { PartitionStore, ProducerRefusal, StoreAppendResult, StoreBounds, StoreFailure } from './ports.ts'
 export { CoordinatorRuntime } from './runtime.ts'
 export type { Leadership, RuntimeFailure, RuntimeResult } from './shard.ts'

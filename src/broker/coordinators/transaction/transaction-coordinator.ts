@@ -1,5 +1,5 @@
 import { assert, type LeaderEpoch, type ProducerId } from '../../../foundation/base/index.ts'
-import { transactionsTopic } from '../../../foundation/config/index.ts'
+import { partitionFor, transactionsTopic } from '../../../foundation/config/index.ts'
 import {
   type HeapBudget,
   type HeapClient,
@@ -18,7 +18,6 @@ import {
   type MayBeStale,
   type PartitionStore,
   type ProducerRef,
-  partitionFor,
   type RuntimeFailure,
 } from '../runtime/index.ts'
 import type { MarkerSender } from './marker-sender.ts'

@@ -1,4 +1,4 @@
-import { partitionFor } from '../../../../src/broker/coordinators/runtime/index.ts'
+import { partitionFor } from '../../../../src/foundation/config/index.ts'
 import { apis, buildBatch, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { Workload } from '../cluster/workloads.ts'

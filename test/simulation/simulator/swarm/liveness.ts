@@ -1,6 +1,10 @@
-import { partitionFor } from '../../../../src/broker/coordinators/runtime/index.ts'
 import type { Uuid } from '../../../../src/foundation/base/index.ts'
-import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../../../src/foundation/config/index.ts'
+import {
+  offsetsTopic,
+  partitionFor,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../../../src/foundation/config/index.ts'
 import { KafkaClientError } from '../../../../src/foundation/network/index.ts'
 import { apis, type BatchOptions, buildBatch, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { all, ShareMember } from '../../../support/groups/share-member.ts'

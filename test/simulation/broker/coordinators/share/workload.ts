@@ -1,7 +1,6 @@
-import { partitionFor } from '../../../../../src/broker/coordinators/runtime/index.ts'
 import { batchesOf } from '../../../../../src/broker/coordinators/share/record-selection.ts'
 import type { Uuid } from '../../../../../src/foundation/base/index.ts'
-import { shareStateTopic } from '../../../../../src/foundation/config/index.ts'
+import { partitionFor, shareStateTopic } from '../../../../../src/foundation/config/index.ts'
 import { type KafkaClient, KafkaClientError } from '../../../../../src/foundation/network/index.ts'
 import {
   apis,

@@ -5,9 +5,8 @@ import {
   type JoinGroupRequest,
   type OffsetCommitRequest,
 } from '../../../../../src/broker/coordinators/group/index.ts'
-import { partitionFor } from '../../../../../src/broker/coordinators/runtime/index.ts'
 import { type LeaderEpoch, zeroUuid } from '../../../../../src/foundation/base/index.ts'
-import { offsetsTopic as groupTopic } from '../../../../../src/foundation/config/index.ts'
+import { offsetsTopic as groupTopic, partitionFor } from '../../../../../src/foundation/config/index.ts'
 import type { Random } from '../../../../../src/foundation/platform/index.ts'
 import { Metrics, silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import { inlineOffload, ManualTime, MemoryStore } from '../runtime/support.ts'
