@@ -5,6 +5,7 @@ import {
   batchesOfSlice,
   DamagedObjectError,
   decodeSnapshot,
+  encodeSnapshot,
   type Inventory,
   inventoryOf,
   Listing,
@@ -42,6 +43,8 @@ export class Archive {
   #reusesLeft = 0
   /** The writes during each listing that is under way. The listing may lack them. */
   readonly #writesInListings = new Set<StoredObject[]>()
+  /** The snapshot that was last read or written. A run reads it several times, and with many groups it has megabytes. */
+  #decoded: { readonly content: Buffer; readonly snapshot: Snapshot } | undefined
 
   constructor(store: RetryingStore, clusterId: string) {
     this.store = store
@@ -98,6 +101,12 @@ export class Archive {
     for (const written of this.#writesInListings) written.push(object)
   }
 
+  async putSnapshot(key: string, snapshot: Snapshot): Promise<void> {
+    const content = encodeSnapshot(snapshot)
+    await this.put(key, [content])
+    this.#decoded = { content, snapshot }
+  }
+
   async delete(key: string): Promise<void> {
     await this.store.delete(key)
     this.#known?.delete(key)
@@ -120,11 +129,15 @@ export class Archive {
         else damaged.set(key, error.message)
       }
     }
-    return { snapshot: parts.size === 0 ? undefined : mergeSnapshots([...parts.values()]), parts, damaged }
+    // A snapshot was merged before it was written.
+    const [only] = parts.values()
+    return { snapshot: parts.size > 1 ? mergeSnapshots([...parts.values()]) : only, parts, damaged }
   }
 
   async readSnapshot(key: string): Promise<Snapshot> {
-    const snapshot = decodeSnapshot(key, await this.read(key))
+    const content = await this.read(key)
+    const snapshot = this.#decoded?.content.equals(content) ? this.#decoded.snapshot : decodeSnapshot(key, content)
+    this.#decoded = { content, snapshot }
     if (snapshot.clusterId === this.clusterId) return snapshot
     throw new DamagedObjectError(`${key} belongs to cluster ${snapshot.clusterId}`)
   }

@@ -21,7 +21,6 @@ import { mayLackRecordsText } from './cuts.ts'
 import { expire } from './expire.ts'
 import {
   encodeFormatMarker,
-  encodeSnapshot,
   formatMarkerKey,
   type Inventory,
   mergeSnapshots,
@@ -203,7 +202,7 @@ export class Backup {
     const { snapshot: stored, unread } = await withUnreadKeeps(this.#archive, names, view)
     const { snapshot: late } = await this.#archive.viewAt(missed)
     const earlier = [late ?? [], stored ?? [], this.#last?.snapshot ?? []].flat()
-    const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
+    const base = new Set(earlier).size > 1 ? mergeSnapshots(earlier) : earlier[0]
     const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
     this.#noteClocks(names, view, timeMs)
     const unconfirmed = await source
@@ -230,7 +229,7 @@ export class Backup {
     if (base !== undefined && !isAccepted) await checkSameCluster(source, base, listed, topics)
     // Before the ends, so that no offset lies beyond them.
     const unreadGroups = new Map<string, string>()
-    const parts = await readClusterParts(source, new Set(topics.map(({ name }) => name)), base, timeMs, (reason) =>
+    const parts = await readClusterParts(source, topics, base, timeMs, (reason) =>
       unreadGroups.set(offsetsTopic, reason),
     )
     for (const text of parts.leftOut) this.#notices.once(text)
@@ -410,7 +409,7 @@ export class Backup {
     if (selectionId !== '' && this.#last === undefined)
       await archive.put(formatMarkerKey(clusterId), [encodeFormatMarker()])
     const key = snapshotKey(clusterId, snapshot.timeMs, selectionId)
-    await archive.put(key, [encodeSnapshot(snapshot)])
+    await archive.putSnapshot(key, snapshot)
     this.#last = { key, snapshot }
     return snapshot
   }

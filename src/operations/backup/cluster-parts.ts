@@ -4,6 +4,7 @@ import { listAcls } from '../../client/engine/admin/acls/index.ts'
 import { type Cluster, listQuotas, listUsers } from '../../client/engine/index.ts'
 import { someOf } from '../../foundation/base/index.ts'
 import {
+  listAllGroups,
   readBrokerSettingKeys,
   readGroupSettings,
   readGroups,
@@ -12,8 +13,12 @@ import {
   unreadableText,
 } from '../copy/index.ts'
 import { clusterParts, type Snapshot } from './format/index.ts'
+import { type MarkedTopic, readGroupMarks, unchangedSince } from './unchanged-groups.ts'
 
-type Parts = Pick<Snapshot, 'groups' | 'shareGroups' | 'readTimes' | 'leftOut' | (typeof clusterParts)[number]>
+type Parts = Pick<
+  Snapshot,
+  'groups' | 'groupMarks' | 'shareGroups' | 'readTimes' | 'leftOut' | (typeof clusterParts)[number]
+>
 
 export const unreadParts: Parts = {
   groups: [],
@@ -33,7 +38,7 @@ export const unreadParts: Parts = {
  */
 export async function readClusterParts(
   source: Cluster,
-  topics: ReadonlySet<string>,
+  topics: readonly MarkedTopic[],
   base: Snapshot | undefined,
   timeMs: number,
   onUnreadGroups: (reason: string) => void,
@@ -41,15 +46,25 @@ export async function readClusterParts(
   const leftOut = new Set<string>()
   const denied = new Set<string>()
   const leaderless = new Set<string>()
+  const onLeaderless = (partition: string) => void leaderless.add(partition)
+  const all = await listAllGroups(source, onLeaderless)
+  const marks = await readGroupMarks(source, topics, all)
+  const isUnchanged = unchangedSince(base, topics, marks)
   // A listing misses a group whose coordinator is moving, and one that the user may not see.
   const known = (groups: readonly { readonly groupId: string }[] = []) => ({
     knownIds: groups.map(({ groupId }) => groupId),
     onDenied: (groupId: string) => void denied.add(groupId),
-    onLeaderless: (partition: string) => void leaderless.add(partition),
+    onLeaderless,
     onLeftOut: (text: string) => void leftOut.add(text),
   })
-  const groups = await readGroups(source, topics, false, known(base?.groups))
-  const shareGroups = await readShareGroups(source, topics, known(base?.shareGroups))
+  const names = new Set(topics.map(({ name }) => name))
+  const listing = { groups: all, isComplete: leaderless.size === 0 }
+  const { same = [], other = [] } = Object.groupBy(base?.groups ?? [], ({ groupId }) =>
+    isUnchanged(groupId) ? 'same' : 'other',
+  )
+  const changed = { ...listing, groups: all.filter(({ groupId }) => !isUnchanged(groupId)) }
+  const groups = await readGroups(source, names, false, { ...known(other), listing: changed })
+  const shareGroups = await readShareGroups(source, names, { ...known(base?.shareGroups), listing })
   const readIds = new Set([...groups, ...shareGroups].map(({ groupId }) => groupId))
   const isUnread = ({ groupId }: { readonly groupId: string }) =>
     denied.has(groupId) || (leaderless.size > 0 && !readIds.has(groupId))
@@ -79,7 +94,13 @@ export async function readClusterParts(
   }
   return {
     ...parts,
-    groups: [...groups.map(({ groupId, commits }) => ({ groupId, commits })), ...(base?.groups.filter(isUnread) ?? [])],
+    groups: [
+      ...same.filter(({ commits }) => commits.some(({ topic }) => names.has(topic))),
+      ...groups.map(({ groupId, commits }) => ({ groupId, commits })),
+      ...other.filter(isUnread),
+    ],
+    // An unread group has old offsets, so no later run may take them for current.
+    ...(marks.length > 0 && denied.size + leaderless.size === 0 && { groupMarks: { timeMs, partitions: marks } }),
     shareGroups: [
       ...shareGroups.map(({ groupId, positions }) => ({ groupId, positions })),
       ...(base?.shareGroups.filter(isUnread) ?? []),

@@ -2,6 +2,7 @@
  * backup: copies a running cluster into a directory or a bucket, and restores it with the same offsets.
  *
  *   backup.ts         takes snapshots; history.ts, lost-topics.ts and cluster-parts.ts gather their contents
+ *   unchanged-groups.ts finds the groups whose offsets need not be fetched again
  *   record-copier.ts  a `Follower` with a `SliceSink`; scrubber.ts reads the slices back
  *   lost-records.ts   keeps what a partition has lost in the cluster; lost-keys.ts finds that in a compacted one
  *   schedule-pairs.ts keeps a schedule topic and its target in one snapshot

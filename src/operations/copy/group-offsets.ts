@@ -6,6 +6,7 @@ import {
   commitOffsets,
   fetchCommitted,
   fetchCommittedOfMany,
+  type GroupListing,
   isPermissionFault,
   listAtCoordinators,
   listGroups,
@@ -36,6 +37,8 @@ export interface GroupReading {
    * `knownIds` only if they are listed. Without this callback, such a partition fails the whole reading.
    */
   readonly onLeaderless?: ((partition: string) => void) | undefined
+  /** The groups to read, if the caller has listed them. It is complete if no partition was without a leader. */
+  readonly listing?: { readonly groups: readonly GroupListing[]; readonly isComplete: boolean }
 }
 
 const maxConcurrentGroups = 16
@@ -58,32 +61,29 @@ export function listAllGroups(
 export async function forEachGroup(
   cluster: Cluster,
   kind: 'consumer' | 'share',
-  { knownIds = [], onDenied, onLeaderless }: GroupReading = {},
+  { knownIds = [], onDenied, onLeaderless, listing }: GroupReading = {},
   read: (groupId: string, hasMembers: boolean) => Promise<void>,
   onListed?: (groupIds: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const leaderless = new Set<string>()
-  const listing = await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.add(partition)))
+  const groups =
+    listing?.groups ?? (await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.add(partition))))
   for (const partition of leaderless) onLeaderless?.(partition)
-  const listed = new Map(listing.map((group) => [group.groupId, group]))
-  const isOfKind = ({ protocolType }: { readonly protocolType: string }) =>
-    (protocolType === 'share') === (kind === 'share')
-  await onListed?.(listing.filter(isOfKind).map(({ groupId }) => groupId))
-  await forEachBounded(
-    new Set([...listed.keys(), ...(leaderless.size > 0 ? [] : knownIds)]),
-    maxConcurrentGroups,
-    async (groupId) => {
-      const group = listed.get(groupId)
-      if (group !== undefined && !isOfKind(group)) return
-      try {
-        await read(groupId, group !== undefined && isActive(group.state))
-      } catch (error) {
-        if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
-        if (onDenied === undefined || !isPermissionFault(error)) throw error
-        onDenied(groupId)
-      }
-    },
-  )
+  const isOfKind = ({ protocolType }: GroupListing) => (protocolType === 'share') === (kind === 'share')
+  const listed = new Map(groups.filter(isOfKind).map((group) => [group.groupId, group]))
+  const unlisted = new Set((listing?.isComplete ?? leaderless.size === 0) ? knownIds : [])
+  if (unlisted.size > 0) for (const { groupId } of groups) unlisted.delete(groupId)
+  await onListed?.([...listed.keys()])
+  await forEachBounded([...listed.keys(), ...unlisted], maxConcurrentGroups, async (groupId) => {
+    const group = listed.get(groupId)
+    try {
+      await read(groupId, group !== undefined && isActive(group.state))
+    } catch (error) {
+      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
+      if (onDenied === undefined || !isPermissionFault(error)) throw error
+      onDenied(groupId)
+    }
+  })
 }
 
 /** The consumer groups that have committed an offset in one of the topics. `requireStable` waits for open transactions. */

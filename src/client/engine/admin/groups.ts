@@ -1,7 +1,6 @@
 import {
   addressText,
   chunksOf,
-  jsonKeyOf,
   partitionName,
   RookeryError,
   type TopicPartition,
@@ -32,17 +31,19 @@ export interface GroupListing {
 
 /** Lists the groups of all brokers, sorted by id. */
 export async function listGroups(cluster: Cluster): Promise<readonly GroupListing[]> {
-  const groups = new Map<string, GroupListing>()
+  const groups: GroupListing[] = []
   for (const { nodeId } of (await cluster.refresh([])).brokers) {
     try {
-      for (const group of await groupsOf(cluster, nodeId)) groups.set(jsonKeyOf(group.groupId), group)
+      for (const group of await groupsOf(cluster, nodeId)) groups.push(group)
     } catch (error) {
       if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.
       return await listGroups(cluster)
     }
   }
-  return [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+  groups.sort((left, right) => (left.groupId < right.groupId ? -1 : Number(left.groupId > right.groupId)))
+  // Two brokers list a group that has moved meanwhile. The one that was asked later is right.
+  return groups.filter(({ groupId }, index) => groupId !== groups[index + 1]?.groupId)
 }
 
 async function groupsOf(cluster: Cluster, coordinatorId: number): Promise<GroupListing[]> {

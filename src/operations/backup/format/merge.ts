@@ -18,20 +18,20 @@ export function mergeSnapshots(snapshots: readonly Snapshot[]): Snapshot {
     deleted.delete(topicId)
     byName.set(name, entry)
   }
-  const byGroup = <Entry extends { readonly topic: string }>(
-    groupsOf: (from: Snapshot) => readonly (readonly [groupId: string, entries: readonly Entry[]])[],
-  ) => {
-    const groups = new Map<string, Entry[]>()
-    for (const from of all) {
-      for (const [groupId, entries] of groupsOf(from)) {
-        const current = entries.filter(({ topic }) => byName.get(topic)?.from === from)
-        if (current.length > 0) groups.set(groupId, [...(groups.get(groupId) ?? []), ...current])
-      }
-    }
-    return [...groups].sort(([left], [right]) => (left < right ? -1 : 1))
+  const entriesOf = <Entry extends { readonly topic: string }>(from: Snapshot, entries: readonly Entry[]) => {
+    const isCurrent = ({ topic }: Entry) => byName.get(topic)?.from === from
+    return entries.every(isCurrent) ? entries : entries.filter(isCurrent)
   }
-  const groups = byGroup((from) => from.groups.map(({ groupId, commits }) => [groupId, commits]))
-  const shareGroups = byGroup((from) => from.shareGroups.map(({ groupId, positions }) => [groupId, positions]))
+  const groups = joinedBy(
+    all.flatMap((from) => from.groups.map(({ groupId, commits }) => ({ groupId, commits: entriesOf(from, commits) }))),
+    'commits',
+  )
+  const shareGroups = joinedBy(
+    all.flatMap((from) =>
+      from.shareGroups.map(({ groupId, positions }) => ({ groupId, positions: entriesOf(from, positions) })),
+    ),
+    'positions',
+  )
   const keeps = all.flatMap(({ keep }) => keep ?? [])
   return {
     ...newest,
@@ -41,9 +41,23 @@ export function mergeSnapshots(snapshots: readonly Snapshot[]): Snapshot {
     topics: [...byName.values()].map(({ topic }) => topic).sort((left, right) => (left.name < right.name ? -1 : 1)),
     deletedTopics: [...deleted.values()],
     unsavedTopics: newest.unsavedTopics.filter((name) => !byName.has(name)),
-    groups: groups.map(([groupId, commits]) => ({ groupId, commits })),
-    shareGroups: shareGroups.map(([groupId, positions]) => ({ groupId, positions })),
+    groups,
+    shareGroups,
   }
+}
+
+/** Joins the entries of equal groups, and drops the groups without any. Each snapshot's are sorted, so this is faster than a Map. */
+function joinedBy<Key extends string, Group extends { groupId: string } & Record<Key, readonly object[]>>(
+  groups: readonly Group[],
+  key: Key,
+): Group[] {
+  const joined: Group[] = []
+  const byId = (left: Group, right: Group) => (left.groupId < right.groupId ? -1 : Number(left.groupId > right.groupId))
+  for (const group of groups.filter((each) => each[key].length > 0).sort(byId)) {
+    const isRepeated = joined.at(-1)?.groupId === group.groupId
+    joined.push(isRepeated ? { ...group, [key]: [...joined.pop()![key], ...group[key]] } : group)
+  }
+  return joined
 }
 
 function newestParts(snapshots: readonly Snapshot[]): Partial<Snapshot> {

@@ -38,6 +38,8 @@ export interface Snapshot {
       readonly metadata: string | null
     }[]
   }[]
+  /** They let the next run skip unchanged groups: see `unchanged-groups.ts`. Releases up to 0.14 ignore this field. */
+  readonly groupMarks?: { readonly timeMs: number; readonly partitions: readonly (string | null)[] }
   readonly shareGroups: readonly { readonly groupId: string; readonly positions: readonly SharePosition[] }[]
   /** The `clusterParts` are null if the cluster never told. ACLs and quotas have the shapes of the command line's JSON. */
   readonly acls: readonly object[] | null
@@ -89,8 +91,12 @@ export interface PartitionRange {
 
 /** The checksum covers the compact JSON of `snapshot`, so a file that an editor or git has reformatted stays valid. */
 export function encodeSnapshot(snapshot: Snapshot): Buffer {
-  return Buffer.from(`${JSON.stringify({ version, crc32c: checksumOf(snapshot), snapshot })}\n`)
+  const json = Buffer.from(JSON.stringify(snapshot))
+  return Buffer.concat([headOf(crc32c(json)), json, tail])
 }
+
+const headOf = (checksum: number) => Buffer.from(`{"version":${version},"crc32c":${checksum},"snapshot":`)
+const tail = Buffer.from('}\n')
 
 /** The contents of the object at `formatMarkerKey`. */
 export function encodeFormatMarker(): Buffer {
@@ -112,7 +118,7 @@ export function decodeSnapshot(key: string, content: Buffer): Snapshot {
       `${key} has backup format ${file.version}, and this release reads ${version}. Use a newer release`,
     )
   }
-  if (file?.snapshot === undefined || file.crc32c !== checksumOf(file.snapshot)) {
+  if (file?.snapshot === undefined || !hasChecksum(content, file.snapshot, file.crc32c)) {
     throw new DamagedObjectError(`${key} is damaged: its checksum is wrong`)
   }
   return file.snapshot.finishedMs === undefined ? upgraded(file.snapshot) : file.snapshot
@@ -137,6 +143,9 @@ function upgraded(snapshot: Snapshot): Snapshot {
   }
 }
 
-function checksumOf(snapshot: Snapshot): number {
-  return crc32c(Buffer.from(JSON.stringify(snapshot)))
+/** Only a reformatted file needs its snapshot to be serialized again. */
+function hasChecksum(content: Buffer, snapshot: Snapshot, checksum: unknown): boolean {
+  if (typeof checksum !== 'number') return false
+  const json = content.subarray(headOf(checksum).length, -tail.length)
+  return crc32c(json) === checksum || crc32c(Buffer.from(JSON.stringify(snapshot))) === checksum
 }

@@ -6,7 +6,7 @@ import { createAcls } from '../../../../src/client/engine/admin/acls/index.ts'
 import { alterConfigs, alterQuotas, Cluster, deleteUser } from '../../../../src/client/engine/index.ts'
 import { apis, errorName } from '../../../../src/foundation/protocol/index.ts'
 import { readClusterParts, unreadParts } from '../../../../src/operations/backup/cluster-parts.ts'
-import { readGroups } from '../../../../src/operations/copy/index.ts'
+import { describeTopics, readGroups } from '../../../../src/operations/copy/index.ts'
 import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 function connect({ platform }: Stage, bootstrapServers: string, isService = true): Promise<Cluster> {
@@ -148,7 +148,7 @@ test('a backup keeps the old offsets of groups without a coordinator, and reads 
       const groupIds = ['a', 'b', 'c']
       const commit = (groupId: string, offset: number) =>
         resetOffsets(cluster, groupId, { to: [{ topic: 't', partition: 0, offset }] })
-      const topics = new Set(['t'])
+      const { topics } = await describeTopics(cluster, (name) => name === 't')
       for (const groupId of groupIds) await commit(groupId, 1)
       const base = { ...unreadParts, ...(await readClusterParts(cluster, topics, undefined, 0, () => undefined)) }
       for (const groupId of groupIds) await commit(groupId, 2)
@@ -170,7 +170,7 @@ test('a backup keeps the old offsets of groups without a coordinator, and reads 
       })
       expect(reasons).toEqual([expect.stringContaining('because there is no leader: __consumer_offsets-')])
       // A promotion needs all groups. Its listing ends at the timeout.
-      await expect(readGroups(cluster, topics)).rejects.toThrow('__consumer_offsets-')
+      await expect(readGroups(cluster, new Set(['t']))).rejects.toThrow('__consumer_offsets-')
       cluster.close()
     },
   ))

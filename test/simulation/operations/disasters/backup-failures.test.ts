@@ -10,7 +10,13 @@ import { Backup, restore } from '../../../../src/operations/backup/index.ts'
 import { withLosses } from '../../../../src/operations/backup/lost-records.ts'
 import { restoreAccess, restoreGroupSettings } from '../../../../src/operations/backup/restore-parts.ts'
 import { SliceSink } from '../../../../src/operations/backup/slice-sink.ts'
-import { MirrorError, ownSettingsOf, setGroupSettings, TargetLog } from '../../../../src/operations/copy/index.ts'
+import {
+  describeTopics,
+  MirrorError,
+  ownSettingsOf,
+  setGroupSettings,
+  TargetLog,
+} from '../../../../src/operations/copy/index.ts'
 import {
   bug,
   memoryArchive,
@@ -191,7 +197,13 @@ test('a group that may no longer be described keeps its saved offsets, and is na
       groups: [{ groupId: 'billing', errorCode, topics: [] }],
     }))
     const source = await stage.connect(stage.observer)
-    const parts = await readClusterParts(source, new Set(['plain']), snapshotAt(1, { groups }), 2, () => undefined)
+    const parts = await readClusterParts(
+      source,
+      (await describeTopics(source, () => true)).topics,
+      snapshotAt(1, { groups }),
+      2,
+      () => undefined,
+    )
     expect(parts).toMatchObject({ groups, leftOut: [expect.stringContaining('their offsets are old: billing')] })
   }))
 
