@@ -44,8 +44,9 @@ export function readEnvironment(all: Environment, warnings: string[]): Setting[]
 }
 
 function withoutAmbiguous(env: Environment, warnings: string[]): Environment {
-  const names = Object.keys(env).filter((name) => ambiguousVariables.test(name))
-  const lost = names.filter((name) => env[name] && brokerKeyByName.has(keyOf(name.slice('KAFKA_'.length))))
+  const keyIn = (name: string) => (name.startsWith('KAFKA_') ? keyOf(name.slice('KAFKA_'.length)) : '')
+  const names = Object.keys(env).filter((name) => ambiguousVariables.test(name) || isOwnKey(keyIn(name)))
+  const lost = names.filter((name) => env[name] && brokerKeyByName.has(keyIn(name)))
   if (lost.length > 0) {
     warnings.push(
       `${lost.join(', ')}: ignored, because applications also use such names; to configure the broker, use the prefix ROOKERY_ instead of KAFKA_`,
@@ -88,7 +89,12 @@ function keyOf(name: string): string {
 function isBrokerSetting(key: string, text: string): boolean {
   // Compose passes an unset variable on as an empty one. Only this key is emptied on purpose.
   if (text.trim() === '' && !key.endsWith('ssl.endpoint.identification.algorithm')) return false
-  return isKafkaBrokerKey(key) || isForeignKey(key)
+  return isKafkaBrokerKey(key) || isForeignKey(key) || isOwnKey(key)
+}
+
+/** A key that only Rookery has, such as `http.port`. `readImageClusterId` reads the variables for `cluster.id`. */
+function isOwnKey(key: string): boolean {
+  return brokerKeyByName.has(key) && !isKafkaBrokerKey(key) && !isForeignKey(key) && key !== 'cluster.id'
 }
 
 const otherSynonyms = [

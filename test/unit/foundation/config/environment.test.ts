@@ -55,6 +55,8 @@ describe('variables', () => {
     ['KAFKA_SSL_TRUSTSTORE_LOCATION', '/app/ca.pem'],
     ['KAFKA_LOG_DIR', '/app/logs'],
     ['KAFKA_CLUSTER_ID', clusterId],
+    ['KAFKA_HTTP_PORT', '8080'],
+    ['KAFKA_ALLOW_OPEN_CONTROLLER_LISTENER', 'true'],
   ])("in an application's shell: %s=%s changes nothing", (name, text) => {
     const config = parse({ [name]: text, KAFKA_SASL_JAAS_CONFIG: 'x', KAFKA_SECURITY_PROTOCOL: 'SASL_SSL' })
     expect(config.values).toEqual(parse({}).values)
@@ -68,6 +70,11 @@ describe('variables', () => {
     { KAFKA_NODE_ID: '1' },
   ])('that applications use too are read beside %o', (env) => {
     expect(parse({ ...env, KAFKA_COMPRESSION_TYPE: 'gzip' }).values.compressionType).toBe('gzip')
+  })
+
+  test.each(['KAFKA_', 'KAFKA_CFG_'])("with the prefix %s set Rookery's own keys too", (prefix) => {
+    const config = parse({ KAFKA_NODE_ID: '1', [`${prefix}ALLOW_OPEN_CONTROLLER_LISTENER`]: 'true' })
+    expect(config.values.allowOpenControllerListener).toBe(true)
   })
 
   test('spell _ as __ and - as ___', () => {
