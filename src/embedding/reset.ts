@@ -310,8 +310,14 @@ function replacement(
       ...retentionKeys,
       'min.compaction.lag.ms',
       'delete.retention.ms',
+      'message.timestamp.type',
     ],
-    broker: retentionKeys.map((key) => `log.${key}`),
+    broker: [
+      ...retentionKeys.map((key) => `log.${key}`),
+      'log.cleaner.min.compaction.lag.ms',
+      'log.cleaner.delete.retention.ms',
+      'log.message.timestamp.type',
+    ],
     group: [],
   }[resourceType]
   const removals = kept.map((key) => [key, null] as const)

@@ -105,6 +105,9 @@ describe('a request that replaces all settings', () => {
     ['retention.ms', '3600000', false],
     ['retention.bytes', '-1', true],
     ['retention.bytes', '1000', false],
+    ['message.timestamp.type', 'LogAppendTime', true],
+    ['message.timestamp.type', 'CreateTime', false],
+    ['min.compaction.lag.ms', `${dayMs}`, false],
   ] as const)('and omits %s=%s keeps it: %s', async ([key, value, isKept]) => {
     const { admin } = await setUp({ config: { 'log.retention.hours': 24, 'log.retention.bytes': 10 ** 9 } })
     await admin.createTopics({ topics: [{ topic: 'orders', configEntries: entriesOf({ [key]: value }) }] })
@@ -124,17 +127,36 @@ describe('a request that replaces all settings', () => {
     expect(await ownSettingsOf(admin, 'orders')).toEqual({ ...own, ...changed })
   })
 
-  test('of a broker keeps its longer retention', async () => {
+  test('keeps the longer delay of a topic that inherits its compaction', async () => {
+    const own = { 'min.compaction.lag.ms': `${dayMs}` }
+    const { admin } = await setUp({
+      config: { 'log.cleanup.policy': 'compact' },
+      topics: [{ name: 'orders', configs: own }],
+    })
+    await replace(admin, 'orders', changed)
+    expect(await ownSettingsOf(admin, 'orders')).toEqual({ ...own, ...changed })
+  })
+
+  test('of a broker keeps its longer retention and delays, and LogAppendTime', async () => {
     const { admin } = await setUp()
     const [id, type] = [`${(await admin.describeCluster()).brokers[0]!.nodeId}`, ConfigResourceTypes.BROKER]
-    await replace(admin, id, { 'log.retention.ms': '-1' }, type)
+    const own = {
+      'log.retention.ms': '-1',
+      'log.cleaner.delete.retention.ms': `${9 * dayMs}`,
+      'log.message.timestamp.type': 'LogAppendTime',
+    }
+    await replace(admin, id, own, type)
     await replace(admin, id, { 'message.max.bytes': '2000000' }, type)
-    expect(await ownSettingsOf(admin, id, type)).toMatchObject({ 'log.retention.ms': '-1' })
+    expect(await ownSettingsOf(admin, id, type)).toMatchObject(own)
   })
 
   test('is undone by reset()', async () => {
     const { broker, admin } = await setUp({ topics: ['orders', 'later', 'emails'] })
-    await replace(admin, 'orders', { 'cleanup.policy': 'compact', 'retention.ms': '-1' })
+    await replace(admin, 'orders', {
+      'cleanup.policy': 'compact',
+      'retention.ms': '-1',
+      'message.timestamp.type': 'LogAppendTime',
+    })
     await replace(admin, 'later', { 'cleanup.policy': 'compact', 'schedule.target': 'emails' })
     await broker.reset()
     expect([await ownSettingsOf(admin, 'orders'), await ownSettingsOf(admin, 'later')]).toEqual([{}, {}])

@@ -1,6 +1,6 @@
 /**
  * A request that replaces all settings removes those that it omits, and kafkajs has no other way to change one. An omission must
- * not delete records, so the compaction and a retention above the inherited one stay until a request names them.
+ * not delete records, so the compaction, a retention above the inherited one and `LogAppendTime` stay until a request names them.
  */
 import {
   agreedAmong,
@@ -21,14 +21,21 @@ const compactionDelays = new Map([
   ['delete.retention.ms', 86_400_000],
 ])
 
+/** The keys that can replace a client's timestamps. Without `LogAppendTime`, retention deletes records with old ones on arrival. */
+const timestampTypeKeys = ['message.timestamp.type', 'log.message.timestamp.type']
+
 /** The settings of a topic or of brokers whose removal would delete records. */
 export function keptRetentionOf(image: MetadataImage, resource: Resource, settings: ControllerSettings) {
   const { resourceType, resourceName } = resource
   const own = image.configs.of(resourceType, resourceName)
-  const isCompacted = resourceType === 'topic' && own.get('cleanup.policy')?.includes('compact') === true
+  const policies = own.has('cleanup.policy')
+    ? [own.get('cleanup.policy')!]
+    : inheritedValues(image, resource, 'cleanup.policy', settings)
+  const mayCompact = resourceType === 'broker' || policies.some((policy) => policy.includes('compact'))
   const ofCompaction = [...own].filter(
-    ([key, value]) => isCompacted && Number(value) > (compactionDelays.get(key) ?? Infinity),
+    ([key, value]) => mayCompact && Number(value) > (compactionDelays.get(key.replace('log.cleaner.', '')) ?? Infinity),
   )
+  const ofTimestamps = [...own].filter(([key, value]) => timestampTypeKeys.includes(key) && value === 'LogAppendTime')
   const ofRetention = [...builtInRetention.keys()].flatMap((key) => {
     const name = resourceType === 'broker' ? `log.${key}` : key
     const value = own.get(name)
@@ -38,7 +45,7 @@ export function keptRetentionOf(image: MetadataImage, resource: Resource, settin
       inheritedValues(image, resource, key, settings).some((inherited) => removesMore(key, inherited, value))
     return isKept ? [[name, value] as const] : []
   })
-  return [...ofRetention, ...ofCompaction]
+  return [...ofRetention, ...ofCompaction, ...ofTimestamps]
 }
 
 /** The values of a topic key that the brokers would use if the resource had none. */
