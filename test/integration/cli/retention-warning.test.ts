@@ -42,6 +42,35 @@ test('topics alter warns of the records that a shorter retention would delete', 
   )
 })
 
+test('a script needs --yes to let compaction delete stored records or tombstones sooner', async () => {
+  const configs = { 'min.compaction.lag.ms': 9 * hourMs }
+  await using broker = await startBroker({
+    topics: [
+      { name: 'plain', configs },
+      { name: 'table', configs: { ...configs, 'cleanup.policy': 'compact' } },
+    ],
+  })
+  for (const topic of ['plain', 'table'])
+    await broker.produce(topic, [{ key: 'k', value: null, timestamp: Date.now() - 2 * hourMs }])
+  const run = (line: string) => rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
+  for (const [line, loss] of [
+    ['topics alter table --config min.compaction.lag.ms=0', 'overwritten records of table'],
+    ['topics alter table --delete-config min.compaction.lag.ms', 'overwritten records of table'],
+    ['topics alter table --config delete.retention.ms=1000', 'tombstones of table'],
+    ['configs alter broker --set log.cleaner.delete.retention.ms=1000', 'tombstones of table'],
+  ] as const) {
+    expect(await run(line)).toMatchObject({ code: 1, stderr: expect.stringMatching(`${loss}\\n.*add --yes`) })
+  }
+  for (const line of [
+    'topics alter plain --config min.compaction.lag.ms=0',
+    `topics alter table --config min.compaction.lag.ms=${3 * hourMs}`,
+    `topics alter table --config delete.retention.ms=${99 * hourMs}`,
+    'topics alter table --config min.compaction.lag.ms=0 --yes',
+  ]) {
+    expect((await run(line)).code, line).toBe(0)
+  }
+})
+
 test("configs alter warns of a size limit, a new policy, and the brokers' defaults", async () => {
   await using broker = await startBroker({
     config: { 'log.retention.hours': 2, 'log.initial.task.delay.ms': hourMs },

@@ -45,7 +45,7 @@ const values = async (broker: Broker, topic: string) =>
 
 /** The newest segment is never compacted, so a later record must follow the one that replaces `gone`. */
 async function untilCompacted(broker: Broker, topic: string, gone: string): Promise<void> {
-  await on(broker, `topics alter ${topic} --config min.compaction.lag.ms=0`)
+  await on(broker, `topics alter ${topic} --config min.compaction.lag.ms=0 --yes`)
   await until(async () => !(await values(broker, topic)).includes(gone), `${gone} is compacted`, 20_000, 50)
 }
 

@@ -293,6 +293,7 @@ test('a compacted partition is copied anew when its slices have twice its size',
     'orders',
     '--config',
     'min.compaction.lag.ms=0',
+    '--yes',
     '-b',
     source.bootstrapServers,
   )

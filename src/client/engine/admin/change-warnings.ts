@@ -30,15 +30,15 @@ export async function settingsWarnings(
   const deletions = await retentionWarnings(cluster, resources, changes).catch((error: unknown) => [
     failedCheck('records this would delete', error),
   ])
+  const elections = await uncleanWarnings(cluster, resources, changes).catch((error: unknown) => [
+    failedCheck('partitions would get a leader that is out of sync', error),
+  ])
+  const losses = [...elections, ...deletions].map(asLoss)
   try {
-    return [
-      ...(await minIsrWarnings(cluster, resources, changes)),
-      ...(await uncleanWarnings(cluster, resources, changes)).map(asLoss),
-      ...deletions.map(asLoss),
-    ]
+    return [...(await minIsrWarnings(cluster, resources, changes)), ...losses]
   } catch (error) {
-    if (deletions.length === 0) throw error
-    return [{ text: failedCheck('partitions this would stop', error), isLoss: false }, ...deletions.map(asLoss)]
+    if (losses.length === 0) throw error
+    return [{ text: failedCheck('partitions this would stop', error), isLoss: false }, ...losses]
   }
 }
 

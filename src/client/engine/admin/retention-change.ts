@@ -9,16 +9,22 @@ import {
   surveyTopicSettings,
 } from './configs.ts'
 
-/** A broker's default for each has the prefix `log.`. */
-const keys = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
+/** The keys that keep records and tombstones from compaction for a time. */
+export const compactionDelayKeys = ['min.compaction.lag.ms', 'delete.retention.ms'] as const
+const keys = ['cleanup.policy', 'retention.ms', 'retention.bytes', ...compactionDelayKeys] as const
 const tieringKey = 'remote.storage.enable'
 type Key = (typeof keys)[number]
+
+const brokerKeyOf = (key: Key) =>
+  compactionDelayKeys.some((each) => each === key) ? `log.cleaner.${key}` : `log.${key}`
 
 /** A limit that does not apply is infinite. */
 interface Retention {
   readonly ms: number
   readonly bytes: number
   readonly compacts: boolean
+  /** In the order of `compactionDelayKeys`. */
+  readonly delaysMs: readonly number[]
 }
 
 export interface RetentionChange extends TopicPartition {
@@ -44,7 +50,7 @@ export async function retentionChanges(
 ): Promise<RetentionChanges> {
   const has = (kind: string, name: string) => resources.some((each) => each.kind === kind && each.name === name)
   const isOfBrokers = resources.some(({ kind }) => kind === 'broker')
-  const changeOf = (key: Key) => changes.find((change) => change.key === (isOfBrokers ? `log.${key}` : key))
+  const changeOf = (key: Key) => changes.find((change) => change.key === (isOfBrokers ? brokerKeyOf(key) : key))
   const found: RetentionChanges = { partitions: [], uncheckedTopics: new Set() }
   const mayDelete = (key: Key) => changeOf(key) !== undefined && changeOf(key)!.value?.trim() !== '-1'
   if (!keys.some(mayDelete)) return found
@@ -87,6 +93,7 @@ function longestOf(all: readonly Retention[]): Retention {
     ms: Math.max(...all.map(({ ms }) => ms)),
     bytes: Math.max(...all.map(({ bytes }) => bytes)),
     compacts: all.every(({ compacts }) => compacts),
+    delaysMs: compactionDelayKeys.map((_, index) => Math.max(...all.map(({ delaysMs }) => delaysMs[index]!))),
   }
 }
 
@@ -98,7 +105,7 @@ async function brokerDefaults(cluster: Cluster, id: number): Promise<ConfigEntry
       'listed',
       describeConfigs(cluster, { kind: 'broker', name: String(id) }),
     )
-    return entries.filter(({ key }) => /^log\.(retention|cleanup)\./.test(key))
+    return entries.filter(({ key }) => /^log\.(retention|cleanup|cleaner)\./.test(key))
   } catch (error) {
     if (error instanceof RookeryError) return undefined
     throw error
@@ -107,11 +114,13 @@ async function brokerDefaults(cluster: Cluster, id: number): Promise<ConfigEntry
 
 function retentionOf(textOf: (key: Key) => string | undefined): Retention {
   const policy = listOf(textOf('cleanup.policy'))
-  const limitOf = (key: Key) => {
+  const compacts = policy.includes('compact')
+  const limitOf = (key: Key, applies = policy.includes('delete')) => {
     const text = textOf(key)?.trim() ?? ''
-    return policy.includes('delete') && /^\+?\d+$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY
+    return applies && /^\+?\d+$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY
   }
-  return { ms: limitOf('retention.ms'), bytes: limitOf('retention.bytes'), compacts: policy.includes('compact') }
+  const delaysMs = compactionDelayKeys.map((key) => limitOf(key, compacts))
+  return { ms: limitOf('retention.ms'), bytes: limitOf('retention.bytes'), compacts, delaysMs }
 }
 
 /** The broker's default for a topic's key, after a change of its own setting or of that for all brokers. */
@@ -122,7 +131,7 @@ function defaultOf(
   ofAll?: ConfigChange,
 ): string | undefined {
   const entryOf = (name: string) => broker.find((entry) => entry.key === name)
-  const synonyms = entryOf(`log.${key}`)?.synonyms.filter((each) => each.key === `log.${key}`)
+  const synonyms = entryOf(brokerKeyOf(key))?.synonyms.filter((each) => each.key === brokerKeyOf(key))
   const from = (source: ConfigEntry['source']) => synonyms?.find((each) => each.source === source)?.value ?? undefined
   const text = changed(from('broker'), ofOne) ?? changed(from('all brokers'), ofAll) ?? from('start') ?? from('default')
   if (text !== undefined || key !== 'retention.ms') return text

@@ -3,12 +3,12 @@ import type { Cluster } from '../cluster.ts'
 import { earliest, latest, probeOffsets } from '../offsets.ts'
 import type { ConfigChange, ConfigResource } from './configs.ts'
 import { describeLogDirs } from './log-dirs.ts'
-import { type RetentionChange, retentionChanges } from './retention-change.ts'
+import { compactionDelayKeys, type RetentionChange, retentionChanges } from './retention-change.ts'
 
 /** The records or bytes that would be deleted in each partition that could be checked. */
 type Amounts = ReadonlyMap<RetentionChange, number>
 
-/** Warns if a shorter or smaller retention, or a new cleanup policy, would delete records that exist now. */
+/** Warns if a shorter or smaller retention, a new cleanup policy or an earlier compaction would delete records that exist now. */
 export async function retentionWarnings(
   cluster: Cluster,
   resources: readonly ConfigResource[],
@@ -21,13 +21,14 @@ export async function retentionWarnings(
       all.filter(({ before, after }) => after[limit] < before[limit]),
       ({ after }) => after[limit],
     )
+  const timeBefore = (ms: number) => BigInt(Math.max(0, cluster.platform.clock.now() - ms))
   const warnings: string[] = []
   if (uncheckedTopics.size > 0)
     warnings.push(
       `This may delete records of ${someOf([...uncheckedTopics])}: the settings that would apply could not be read`,
     )
   for (const [ms, topicPartitions] of lowered('ms')) {
-    const counts = await recordsBefore(cluster, topicPartitions, BigInt(Math.max(0, cluster.platform.clock.now() - ms)))
+    const counts = await recordsBefore(cluster, topicPartitions, timeBefore(ms))
     warnings.push(
       ...warningsOf(`retention.ms=${ms}`, topicPartitions, counts, (sum) => `up to ${counted(sum, 'record')}`),
     )
@@ -37,6 +38,16 @@ export async function retentionWarnings(
     warnings.push(
       ...warningsOf(`retention.bytes=${bytes}`, topicPartitions, excess, (sum) => `up to ${counted(sum, 'byte')}`),
     )
+  }
+  for (const [index, key] of compactionDelayKeys.entries()) {
+    const sooner = all.filter(
+      ({ before, after }) => before.compacts && after.delaysMs[index]! < before.delaysMs[index]!,
+    )
+    const lossOf = () => (key === 'delete.retention.ms' ? 'any older tombstones' : 'any older, overwritten records')
+    for (const [ms, topicPartitions] of Map.groupBy(sooner, ({ after }) => after.delaysMs[index]!)) {
+      const counts = await recordsBefore(cluster, topicPartitions, timeBefore(ms))
+      warnings.push(...warningsOf(`${key}=${ms}`, topicPartitions, counts, lossOf))
+    }
   }
   const compacted = all.filter(({ before, after }) => after.compacts && !before.compacts)
   const counts = await recordsBefore(cluster, compacted, latest)
