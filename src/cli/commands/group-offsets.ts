@@ -1,10 +1,10 @@
 import {
   applyReset,
-  beyondEndText,
   type Cluster,
+  checkResetEnds,
   type Froms,
   type OffsetReset,
-  parseFroms,
+  parseResetTarget,
   planCopy,
   planReset,
   shiftedReset,
@@ -39,19 +39,10 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     if (missing !== undefined) throw new UsageError(`Partition ${missing} is not among the selected partitions`)
     const selected = all.filter(({ partition }) => only?.includes(partition) ?? true)
     const resets = shiftBy === undefined ? selected : shifted(groupId, selected, shiftBy)
-    const ends = resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag }))
-    const beyond = beyondEndText(to, ends)
-    if (beyond !== undefined && !fitsLongerPartition(to, ends)) throw new UsageError(beyond)
+    const beyond = checkResetEnds(to, resets)
     if (beyond !== undefined) note(`rookery: ${beyond}`)
     await showAndCommit(cluster, groupId, resets, options)
   })
-}
-
-/** One offset for all partitions may rightly pass the shorter ones. Any other is a mistake, and would skip every unread record. */
-function fitsLongerPartition(to: Froms, ends: readonly { readonly endOffset: number }[]): boolean {
-  if (!('all' in to) || to.all.kind !== 'offset') return false
-  const { offset } = to.all
-  return !isTimeInSeconds(offset) && ends.some(({ endOffset }) => endOffset >= offset)
 }
 
 function targetOf({ to, shiftBy }: ResetOptions): Froms {
@@ -59,12 +50,7 @@ function targetOf({ to, shiftBy }: ResetOptions): Froms {
     throw new UsageError(`--shift-by ${shiftBy} looks like a time: use --to with a date`)
   if (shiftBy !== undefined) return { all: { kind: 'beginning' } } // as `shiftedReset` needs it
   if (to === undefined) throw new UsageError('No new offsets given: use --to or --shift-by')
-  const target = parseFroms('--to', to, Date.now())
-  const froms = 'all' in target ? [target.all] : [...target.byPartition.values()]
-  // A day allows for a clock or a time zone that differs from the producers'.
-  if (froms.some((from) => from.kind === 'time' && from.timestamp > Date.now() + 86_400_000))
-    throw new UsageError(`--to ${to} lies in the future. To skip all records, use --to latest`)
-  return target
+  return parseResetTarget('--to', to, Date.now())
 }
 
 function shifted(groupId: string, toBeginning: readonly OffsetReset[], count: number): OffsetReset[] {

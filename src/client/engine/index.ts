@@ -91,7 +91,15 @@ export {
 export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
-export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'
+export {
+  applyReset,
+  checkResetEnds,
+  type OffsetReset,
+  parseResetTarget,
+  planCopy,
+  planReset,
+  shiftedReset,
+} from './admin/offset-reset.ts'
 export { addVoter, removeVoter, unregisterController } from './admin/quorum-voters.ts'
 export { alterQuotas, type EntityQuotas, listQuotas, type QuotaEntity } from './admin/quotas.ts'
 export {

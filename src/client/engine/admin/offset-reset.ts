@@ -1,10 +1,10 @@
-import { partitionName, type TopicPartition, UsageError } from '../../../foundation/base/index.ts'
+import { isTimeInSeconds, partitionName, type TopicPartition, UsageError } from '../../../foundation/base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { isShareGroup } from '../membership.ts'
 import { commitOffsets, commitShift } from '../offset-commit.ts'
 import { byTopicAndPartition, earliest, latest, listOffsets } from '../offsets.ts'
-import { type Froms, missingPartition, startingOffsetsEach } from '../starting-offsets.ts'
+import { beyondEndText, type Froms, missingPartition, parseFroms, startingOffsetsEach } from '../starting-offsets.ts'
 import { type CommittedOffset, fetchCommitted } from './groups.ts'
 import { activeGroupError, alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
 
@@ -121,4 +121,27 @@ export async function applyReset(
   }))
   const commit = isShift ? commitShift : commitOffsets
   if (!(await commit(cluster, groupId, commits))) throw activeGroupError(groupId)
+}
+
+/** Like `parseFroms`, but refuses a time in the future, which would skip every unread record. */
+export function parseResetTarget(option: string, text: string, nowMs: number): Froms {
+  const target = parseFroms(option, text, nowMs)
+  const froms = 'all' in target ? [target.all] : [...target.byPartition.values()]
+  // A day allows for a clock or a time zone that differs from the producers'.
+  if (froms.some((from) => from.kind === 'time' && from.timestamp > nowMs + 86_400_000))
+    throw new UsageError(`${option} ${text} lies in the future. To skip all records, reset to latest`)
+  return target
+}
+
+/**
+ * One offset for all partitions may rightly pass the shorter ones, and the result then says so. Any other offset beyond an end
+ * is a mistake that would skip every unread record, and throws `UsageError`.
+ */
+export function checkResetEnds(to: Froms, resets: readonly OffsetReset[]): string | undefined {
+  const ends = resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag }))
+  const beyond = beyondEndText(to, ends)
+  const offset = 'all' in to && to.all.kind === 'offset' ? to.all.offset : Infinity
+  const fitsLongerPartition = !isTimeInSeconds(offset) && ends.some(({ endOffset }) => endOffset >= offset)
+  if (beyond !== undefined && !fitsLongerPartition) throw new UsageError(beyond)
+  return beyond
 }

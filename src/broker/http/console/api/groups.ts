@@ -1,9 +1,9 @@
 import {
   allPartitionsOf,
   applyReset,
-  beyondEndText,
   byTopicAndPartition,
   type Cluster,
+  checkResetEnds,
   deleteGroup as deleteGroupOf,
   describeGroup,
   earliest,
@@ -13,7 +13,7 @@ import {
   lagProblemsOf,
   latest,
   type OffsetReset,
-  parseFroms,
+  parseResetTarget,
   planReset,
   probeOffsets,
   type Range,
@@ -260,28 +260,25 @@ interface PlannedReset extends OffsetReset {
 
 interface ResetPreview {
   readonly resets: readonly PlannedReset[]
-  /** Set if an offset lies beyond the end of its partition. */
+  /** Set if the offset lies beyond the end of the shorter partitions. */
   readonly warning: string | undefined
 }
 
 /** Covers every partition of the topics, also one in which the group has not committed yet. */
 export function previewReset(input: Input, { withClient, platform }: CallContext): Promise<ResetPreview> {
   const groupId = input.text('group')
-  const to = parseFroms('Position', input.text('to'), Date.now())
+  const to = parseResetTarget('Position', input.text('to'), Date.now())
   return withClient(async (cluster) => {
     const { type, offsets } = await describeGroup(cluster, groupId)
     const topics = input.has('topic') ? [input.text('topic')] : offsets.map(({ topic }) => topic)
     const plan = await planReset(cluster, groupId, topics, to)
+    const warning = checkResetEnds(to, plan)
     const deletedAfter = await deletedCounter(cluster, plan)
     const resets = plan.map((each) => ({
       ...each,
       topicId: cluster.lastKnownTopic(each.topic)!.topicId,
       deletedCount: deletedAfter(each, each.committedOffset),
     }))
-    const warning = beyondEndText(
-      to,
-      resets.map((each) => ({ ...each, endOffset: each.newOffset + each.lag })),
-    )
     return {
       resets: type === 'share' ? await withJobEffects(cluster, platform, groupId, resets, offsets) : resets,
       warning,

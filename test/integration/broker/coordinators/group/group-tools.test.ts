@@ -215,6 +215,12 @@ describe('a queue', () => {
     expect((await broker.queue('workers', 'jobs')).partitions).toMatchObject([{ startOffset: 1, lag: 3 }])
     const url = await broker.console()
     expect((await callConsole(url, 'groups', { topic: 'jobs' })).rows).toMatchObject([{ type: 'share', lag: 3 }])
+    for (const [to, refusal] of [
+      ['1800000000', 'beyond the end'],
+      ['5', 'beyond the end'],
+      ['2999-01-01', 'lies in the future'],
+    ])
+      await expect(callConsole(url, 'previewReset', { group: 'workers', to })).rejects.toThrow(refusal)
     const { resets: offsets } = await callConsole(url, 'previewReset', { group: 'workers', to: 'beginning' })
     await callConsole(url, 'resetOffsets', { group: 'workers', offsets })
     expect(await callConsole(url, 'group', { group: 'workers' })).toMatchObject({ lag: 4 })
