@@ -11,8 +11,10 @@
  * missed a deploy. A missing file of shared settings counts as the same kind of accident.
  *
  * Refusing every shorter retention would be simpler, but would break the scripts of operators who mean it. So a deletion from a
- * current, complete folder only gets a warning that names the topics. Certificates from a CA that the nodes do not trust yet
- * are refused. `--allow-deletion` and `--allow-lock-out` override the two refusals. Everything else here is a warning.
+ * current, complete folder only gets a warning that names the topics. `--allow-deletion` overrides that refusal.
+ *
+ * Certificates from a CA that the nodes do not trust yet are refused, and so is an older copy that would bring back a replaced
+ * password or CA. `--allow-lock-out` overrides both. Everything else here is a warning.
  */
 import { counted, listText } from '../../foundation/base/index.ts'
 import { type AnyKey, brokerKeys, namesSecret } from '../../foundation/config/index.ts'
@@ -37,18 +39,23 @@ export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: Cl
   )
   const signs = distinct((target) => outdatedSigns(wanted, target))
   const authority = authorityFindings(wanted, installed)
-  const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add --allow-deletion`
+  const secrets = distinct((target) => returningSecretsOf(wanted, target))
+  const refusal = (texts: readonly string[], flag: string) => {
+    const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add ${flag}`
+    return [...signs, ...texts, remedy].join('\n')
+  }
   const mayBeUnmeant =
     signs.length > 0 && installed.some((target) => isOlder(wanted, target) || deletesByOmission(target, cluster))
   const isRefused = mayBeUnmeant && deletions.length > 0 && wanted.allowsDeletion !== true
   return {
     refusals: [
-      ...(isRefused ? [[...signs, ...deletions, remedy].join('\n')] : []),
+      ...(isRefused ? [refusal(deletions, '--allow-deletion')] : []),
+      ...(secrets.length > 0 && wanted.allowsLockOut !== true ? [refusal(secrets, '--allow-lock-out')] : []),
       ...authority.refusals.map((text) => [...signs, text].join('\n')),
     ],
     warnings: [
       ...signs,
-      ...distinct((target) => returningSecretsOf(wanted, target)),
+      ...secrets,
       ...deletions,
       ...distinct(downgradeOf),
       ...distinct(closedWaysOf),
