@@ -56,7 +56,6 @@ export {
   titleOf,
   topicsPerRequest,
 } from './admin/configs.ts'
-export { listAtCoordinators } from './admin/coordinator-listing.ts'
 export { alterConfigsUnlessOpeningCopy } from './admin/copy-settings.ts'
 export { deleteRecords } from './admin/delete-records.ts'
 export {
@@ -78,6 +77,7 @@ export {
   fetchCommittedOfMany,
   type GroupDescription,
   type GroupOffset,
+  listAllGroups,
   listGroups,
 } from './admin/groups.ts'
 export {

@@ -15,6 +15,7 @@ import {
   fetchShareOffsets,
   lagProblemsOf,
   latest,
+  listAllGroups,
   listGroupLags,
   listOffsets,
   seesAllGroups,
@@ -56,7 +57,7 @@ export async function clearJobs(
 
 /** Throws `UsageError` if another group reads the topic, or may do so. Holds and delayed jobs belong to the topic. */
 export async function requireSoleReader(cluster: Cluster, { groupId, topic }: ClearedQueue): Promise<ClearedQueue> {
-  const groups = await listGroupLags(cluster)
+  const groups = await listGroupLags(cluster, listAllGroups)
   const [problem] = (await seesAllGroups(cluster))
     ? lagProblemsOf(groups)
     : ['This user lacks DESCRIBE on the cluster, which `rookery acls add` grants']

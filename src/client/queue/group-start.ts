@@ -24,7 +24,7 @@ import {
   fetchShareOffsets,
   isPermissionFault,
   latest,
-  listGroups,
+  listAllGroups,
   listOffsets,
   RequestRefusedError,
   type ShareOffset,
@@ -262,7 +262,7 @@ async function findFinished(cluster: Cluster, ownGroupId: string, partitions: re
   const ends = await listOffsets(cluster, partitions, latest)
   const filled = new Set([...firsts].filter(([name, first]) => first < (ends.get(name) ?? 0)).map(([name]) => name))
   if (filled.size === 0) return undefined
-  for (const { groupId, type } of await cluster.retrying(() => listGroups(cluster))) {
+  for (const { groupId, type } of await listAllGroups(cluster)) {
     if (groupId === ownGroupId) continue
     for (const { topic, partition, startOffset, lag } of await progressOf(cluster, groupId, type === 'share')) {
       const name = partitionName(topic, partition)

@@ -8,14 +8,12 @@ import {
   fetchCommittedOfMany,
   type GroupListing,
   isPermissionFault,
-  listAtCoordinators,
-  listGroups,
+  listAllGroups,
   noFence,
   RequestRefusedError,
   type WriteFence,
 } from '../../client/engine/index.ts'
 import { forEachBounded } from '../../foundation/base/index.ts'
-import { offsetsTopic } from '../../foundation/config/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 import type { PositionMap } from './position-map.ts'
 
@@ -43,20 +41,6 @@ export interface GroupReading {
 
 const maxConcurrentGroups = 16
 export const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
-
-/** A listing that misses no group, also while coordinators move. */
-export function listAllGroups(
-  cluster: Cluster,
-  onLeaderless?: GroupReading['onLeaderless'],
-): ReturnType<typeof listGroups> {
-  return listAtCoordinators(
-    cluster,
-    offsetsTopic,
-    () => listGroups(cluster),
-    ({ groupId }) => groupId,
-    onLeaderless,
-  )
-}
 
 export async function forEachGroup(
   cluster: Cluster,

@@ -1,12 +1,18 @@
 /** The settings that groups have for themselves. A group may have them before it exists. */
 
 import type { Cluster } from '../../client/engine/index.ts'
-import { alterConfigs, describeConfigs, groupsWithConfigs, isPermissionFault } from '../../client/engine/index.ts'
+import {
+  alterConfigs,
+  describeConfigs,
+  groupsWithConfigs,
+  isPermissionFault,
+  listAllGroups,
+} from '../../client/engine/index.ts'
 import { forEachBounded } from '../../foundation/base/index.ts'
 import { apis } from '../../foundation/protocol/index.ts'
 import { readIfAllowed } from './cluster-state.ts'
 import { isTransient } from './errors.ts'
-import { type GroupReading, listAllGroups } from './group-offsets.ts'
+import type { GroupReading } from './group-offsets.ts'
 
 export interface GroupSettings {
   readonly groupId: string

@@ -51,7 +51,6 @@ export {
   GroupCopier,
   isActive,
   joinGroups,
-  listAllGroups,
   readGroups,
   translatedCommits,
 } from './group-offsets.ts'

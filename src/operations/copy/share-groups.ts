@@ -5,13 +5,14 @@ import {
   type Cluster,
   expectNoError,
   fetchShareOffsets,
+  listAllGroups,
   noFence,
   RequestRefusedError,
   type WriteFence,
 } from '../../client/engine/index.ts'
 import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
-import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
+import { type CopiedGroups, forEachGroup, type GroupReading, isActive } from './group-offsets.ts'
 import type { PositionMap } from './position-map.ts'
 import { acknowledged, type RecordStates, ShareStates } from './share-states.ts'
 

@@ -4,11 +4,12 @@ import {
   expectNoError,
   type GroupListing,
   isPermissionFault,
+  listAllGroups,
 } from '../../client/engine/index.ts'
 import { forEachBounded, nameText } from '../../foundation/base/index.ts'
 import { schemasTopic } from '../../foundation/config/index.ts'
 import { apis, ConsumerProtocolSubscription, decodeVersioned } from '../../foundation/protocol/index.ts'
-import { copySelectorOf, describeTopics, isActive, listAllGroups, readGroups, readShareGroups } from '../copy/index.ts'
+import { copySelectorOf, describeTopics, isActive, readGroups, readShareGroups } from '../copy/index.ts'
 import { type ConnectStatus, readConnectStatus, toolTopicsOf } from './tool-topics.ts'
 
 const maxConcurrentGroups = 16

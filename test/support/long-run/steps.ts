@@ -20,6 +20,7 @@ const simulateSeeds = 10
 const foundSeeds: readonly string[] = [
   '--failovers --from 13790086',
   '--failovers --threads --from 13791028',
+  '--job-ids --from 16400108',
   '--swarm --from 13660301',
   '--swarm --from 13710150',
   '--swarm --from 13750113',

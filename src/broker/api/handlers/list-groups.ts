@@ -8,15 +8,17 @@ import { errorCodeOf } from '../errors.ts'
  *
  *   3  flexible     4  states, and a filter on them     5  types, and a filter on them
  *
- * The groups that this broker coordinates: a client that wants all asks every broker.
+ * The groups that this broker coordinates: a client that wants all asks every broker. With the tagged field
+ * `asksPartitions` it can tell whether a partition of `__consumer_offsets` had no coordinator meanwhile.
  */
 export const listGroups = defineApi({
   api: apis.ListGroups,
   versions: { min: 0, max: 5 },
   access: { byHandler: 'filters all groups' },
-  async handle({ statesFilter, typesFilter }, { apiVersion, permissions, services, connection }) {
-    const listed = await services.groups.listGroups({ states: statesFilter, types: typesFilter }, () =>
-      connection.loop.nextReadTurn(),
+  async handle({ statesFilter, typesFilter, asksPartitions }, { apiVersion, permissions, services, connection }) {
+    const listed = await services.groups.listGroups(
+      { states: statesFilter, types: typesFilter, ...(asksPartitions && { asksPartitions }) },
+      () => connection.loop.nextReadTurn(),
     )
     if (!listed.ok) return { body: { errorCode: errorCodeOf(listed.reason), groups: [] } }
     const seesAll = permissions.has('describe', 'cluster')
@@ -31,7 +33,7 @@ export const listGroups = defineApi({
       () => connection.loop.nextReadTurn(),
       { version: apiVersion, isFlexible: apis.ListGroups.response.isFlexible(apiVersion) },
     )
-    return { body: { errorCode: 0, groups } }
+    return { body: { errorCode: 0, groups, ...listed.coverage } }
   },
   errorResponse: (_request, errorCode) => ({ errorCode, groups: [] }),
 })

@@ -367,6 +367,7 @@ export class GroupCoordinator {
   async listGroups(request: ListGroupsRequest, turn: NextTurn = this.#nextTurn): Promise<ListGroupsResponse> {
     const isWanted = listFilterOf(request)
     const groups: ListedGroup[] = []
+    const listedPartitions: number[] = []
     let listedInTurn = 0
     for (const partition of this.#runtime.partitions) {
       const list = await this.#runtime.run<readonly ListedGroup[]>(
@@ -380,13 +381,15 @@ export class GroupCoordinator {
         const loads = list.reason === 'coordinator-load-in-progress'
         return { ok: false, reason: loads ? list.reason : 'coordinator-not-available' }
       }
+      listedPartitions.push(partition)
       for (const group of list.value) groups.push(group)
       listedInTurn += list.value.length
       if (listedInTurn < listedPerTurn) continue
       listedInTurn = 0
       await turn()
     }
-    return { ok: true, groups }
+    const coverage = { partitionCount: this.#options.partitionCount() ?? 0, listedPartitions }
+    return { ok: true, groups, ...(request.asksPartitions && { coverage }) }
   }
 
   /** One answer for each group, in their order. */

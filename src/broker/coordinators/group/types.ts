@@ -246,6 +246,8 @@ interface DescribedMember extends MemberIdentity {
 }
 
 export interface ListGroupsRequest {
+  /** Asks for `coverage`. */
+  readonly asksPartitions?: boolean
   /** Case-insensitive; empty means all states. */
   readonly states: readonly string[]
   /** Case-insensitive; empty means all types. */
@@ -253,8 +255,14 @@ export interface ListGroupsRequest {
 }
 
 export type ListGroupsResponse =
-  | { readonly ok: true; readonly groups: readonly ListedGroup[] }
+  | { readonly ok: true; readonly groups: readonly ListedGroup[]; readonly coverage?: ListCoverage }
   | Refused<'coordinator-load-in-progress' | 'coordinator-not-available'>
+
+/** The partitions of `__consumer_offsets`, and those whose groups were listed. */
+interface ListCoverage {
+  readonly partitionCount: number
+  readonly listedPartitions: readonly number[]
+}
 
 export interface ListedGroup {
   /** Read it with `textOf`, one at a time: all long ids together may not fit into the heap. */

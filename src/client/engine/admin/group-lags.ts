@@ -71,8 +71,11 @@ export async function surveyGroups(cluster: Cluster): Promise<{ groups: GroupLis
 }
 
 /** Lists the groups of all brokers with their lag, which is null on brokers older than Kafka 3.0. */
-export async function listGroupLags(cluster: Cluster): Promise<GroupLag[]> {
-  const groups = await listGroups(cluster)
+export async function listGroupLags(
+  cluster: Cluster,
+  list: (cluster: Cluster) => ReturnType<typeof listGroups> = listGroups,
+): Promise<GroupLag[]> {
+  const groups = await list(cluster)
   const canBatch = (await cluster.brokers()).every(({ served }) => (served.get(apis.OffsetFetch.key)?.max ?? 0) >= 8)
   if (canBatch) return await groupLags(cluster, groups)
   return groups.map((group) => ({ ...group, topics: [], lag: null, uncommittedPartitions: 0 }))

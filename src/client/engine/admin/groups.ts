@@ -12,8 +12,11 @@ import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { describeMembership, type Membership } from '../membership.ts'
 import { byTopicAndPartition, latest, probeOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
+import { listAtCoordinators } from './coordinator-listing.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
 
+/** `foundation/config/` has it too, but a client does not load the broker's settings. */
+const offsetsTopic = '__consumer_offsets'
 const versionWithStates = 4
 const versionWithStableOffsets = 7
 const coordinatorRefusals: readonly number[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE]
@@ -29,16 +32,39 @@ export interface GroupListing {
   readonly type: string
 }
 
-/** Lists the groups of all brokers, sorted by id. */
-export async function listGroups(cluster: Cluster): Promise<readonly GroupListing[]> {
+/** The partitions of `__consumer_offsets`, and those that some broker has listed. Only Rookery tells them, from 0.15 on. */
+interface Coverage {
+  partitionCount: number
+  readonly listed: Set<number>
+}
+
+/**
+ * A listing that misses no group, also while coordinators move or are down. Use it wherever the absence of a group decides
+ * something. See `listAtCoordinators` for `onLeaderless`.
+ */
+export function listAllGroups(cluster: Cluster, onLeaderless?: (partition: string) => void) {
+  const list = async () => {
+    const coverage = { partitionCount: 0, listed: new Set<number>() }
+    const groups = await listGroups(cluster, coverage)
+    // The metadata doesn't show a leader whose disk is full, and not every user may see it.
+    if (onLeaderless === undefined && coverage.listed.size < coverage.partitionCount)
+      expectNoError('Groups', ErrorCode.COORDINATOR_NOT_AVAILABLE, 'Some groups have no coordinator')
+    return groups
+  }
+  return listAtCoordinators(cluster, offsetsTopic, list, ({ groupId }) => groupId, onLeaderless)
+}
+
+/** Lists the groups of all brokers, sorted by id. Those without a coordinator are missing. */
+export async function listGroups(cluster: Cluster, coverage?: Coverage): Promise<readonly GroupListing[]> {
   const groups: GroupListing[] = []
   for (const { nodeId } of (await cluster.refresh([])).brokers) {
     try {
-      for (const group of await groupsOf(cluster, nodeId)) groups.push(group)
+      for (const group of await groupsOf(cluster, nodeId, coverage)) groups.push(group)
     } catch (error) {
       if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.
-      return await listGroups(cluster)
+      coverage?.listed.clear()
+      return await listGroups(cluster, coverage)
     }
   }
   groups.sort((left, right) => (left.groupId < right.groupId ? -1 : Number(left.groupId > right.groupId)))
@@ -46,11 +72,14 @@ export async function listGroups(cluster: Cluster): Promise<readonly GroupListin
   return groups.filter(({ groupId }, index) => groupId !== groups[index + 1]?.groupId)
 }
 
-async function groupsOf(cluster: Cluster, coordinatorId: number): Promise<GroupListing[]> {
+async function groupsOf(cluster: Cluster, coordinatorId: number, coverage?: Coverage): Promise<GroupListing[]> {
   const connection = await cluster.watched(coordinatorId)
   for (const retryState = cluster.retryState(); ;) {
-    const { errorCode, groups } = await connection.call(apis.ListGroups, {})
+    const request = { asksPartitions: coverage !== undefined }
+    const { errorCode, groups, partitionCount, listedPartitions } = await connection.call(apis.ListGroups, request)
     if (errorCode === 0) {
+      if (coverage !== undefined) coverage.partitionCount = Math.max(coverage.partitionCount, partitionCount)
+      for (const partition of listedPartitions) coverage?.listed.add(partition)
       const listed = groups.map((group) => listingOf(group, coordinatorId))
       return connection.serves(apis.ListGroups, versionWithStates) ? listed : await withStates(connection, listed)
     }

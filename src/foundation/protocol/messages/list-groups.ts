@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../encoding/message.ts'
-import { arrayOf, int16, int32, longArray, string } from '../encoding/schema.ts'
+import { arrayOf, boolean, int16, int32, longArray, string } from '../encoding/schema.ts'
 
 export const ListGroupsRequest = request({
   apiKey: 16,
@@ -9,6 +9,8 @@ export const ListGroupsRequest = request({
   fields: {
     statesFilter: arrayOf(string(), { versions: '4+' }),
     typesFilter: arrayOf(string(), { versions: '5+' }),
+    /** Only Rookery knows it: asks for `partitionCount` and `listedPartitions`. */
+    asksPartitions: boolean({ versions: '3+', default: false, ignorable: true, tag: 10_000 }),
   },
 })
 export type ListGroupsRequest = MessageType<typeof ListGroupsRequest>
@@ -29,6 +31,9 @@ export const ListGroupsResponse = response({
     throttleTimeMs: int32({ versions: '1+', ignorable: true }),
     errorCode: int16(),
     groups: longArray(listedGroupFields),
+    /** The partitions of `__consumer_offsets`, and those of them whose groups are in this response. */
+    partitionCount: int32({ versions: '3+', default: 0, tag: 10_000 }),
+    listedPartitions: arrayOf(int32(), { versions: '3+', tag: 10_001 }),
   },
 })
 export type ListGroupsResponse = MessageType<typeof ListGroupsResponse>

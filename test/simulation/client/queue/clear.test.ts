@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { CoordinatorRuntime } from '../../../../src/broker/coordinators/runtime/runtime.ts'
 import { PartitionLeader } from '../../../../src/broker/coordinators/share/partition-leader.ts'
 import { alterConfigs } from '../../../../src/client/engine/index.ts'
 import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
+import { workOn } from '../../../../src/client/queue/worker.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { sleep } from '../../simulator/node/world.ts'
 import { reject, setUpTracked, untilFinished } from './tracked-stage.ts'
@@ -147,4 +149,22 @@ test('clear refuses if a second group reads the topic, and names a wrong state',
   await expect(run(queue.clear('waiting', { group: 'typo' }))).rejects.toThrow('would lose its jobs too')
   await expect(queue.clear('running' as never)).rejects.toThrow("'waiting', 'scheduled' or 'failed'")
   expect(await run(queue.counts('workers'))).toEqual({ ...idle, waiting: 1, scheduled: 1 })
+})
+
+test('while the groups have no coordinator, a queue is not taken for one that no group has read', async () => {
+  const { run, simulation, site, queue, workOff, values } = await setUpTracked()
+  await run(queue.add('done')).then(() => workOff(() => undefined))
+  await run(queue.add('waits'))
+  {
+    // So it is on a full disk, and while the partition has no leader.
+    using _ = replacing(CoordinatorRuntime, 'partitions', () => [])
+    const refusal = { code: 'COORDINATOR_NOT_AVAILABLE' }
+    await expect(run(queue.clear('waiting'))).rejects.toMatchObject(refusal)
+    await expect(run(queue.clear('waiting', { group: 'workers' }))).rejects.toMatchObject(refusal)
+    await expect(run(queue.counts())).rejects.toMatchObject(refusal)
+    const renamed = { bootstrapServers: site.address, topic: 'jobs', group: 'renamed', timeoutMs: 5000 }
+    await expect(run(workOn(simulation.host('app').platform, renamed, () => undefined))).rejects.toMatchObject(refusal)
+  }
+  await workOff(() => undefined)
+  expect(values()).toEqual(['done', 'waits'])
 })

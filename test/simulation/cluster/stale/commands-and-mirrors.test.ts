@@ -9,13 +9,14 @@ import {
   describeQuorum,
   describeTopicSettings,
   fetchCommitted,
+  listAllGroups,
   parseFroms,
   planReset,
   removeVoter,
 } from '../../../../src/client/engine/index.ts'
 import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { Backup, restore } from '../../../../src/operations/backup/index.ts'
-import { describeTopics, ensureTopics, listAllGroups, promotionFence } from '../../../../src/operations/copy/index.ts'
+import { describeTopics, ensureTopics, promotionFence } from '../../../../src/operations/copy/index.ts'
 import { finishMove, forcePromotion, Mirror, mirrorStatus, promote } from '../../../../src/operations/mirror/index.ts'
 import { confirmLayout, readLayout } from '../../../../src/operations/rebalance/index.ts'
 import { type CutStage, onCutStage } from '../../client/api/cut-stage.ts'

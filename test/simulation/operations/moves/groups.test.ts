@@ -4,12 +4,12 @@ import {
   deleteGroup,
   fetchCommitted,
   fetchShareOffsets,
+  listAllGroups,
 } from '../../../../src/client/engine/index.ts'
 import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { forEachGroup } from '../../../../src/operations/copy/group-offsets.ts'
 import {
   GroupCopier,
-  listAllGroups,
   Notices,
   ownSettingsOf,
   readGroupSettings,
