@@ -180,9 +180,6 @@ export class KeptState {
   /** Resolves with the record that says that the job must not run, if there is one. */
   async #announce(): Promise<'done' | 'cancel' | undefined> {
     const written = [...this.#freeing('started'), ...this.#state('run', { state: 'running' })]
-    // The last worker may have died between storing a failure and its acknowledgement. The job has not failed while it runs.
-    if (this.isTracked && this.#delivery.facts!.crashCount > 0)
-      written.push({ key: keptKey(this.#nameOf('failed')), value: null })
     if (written.length === 0) {
       // A missing permission must show before the handler runs, or the job would run again and again.
       if (!this.#store.isWritable) await this.#store.records.probe()
@@ -191,14 +188,20 @@ export class KeptState {
     }
     const offset = await this.#write(written)
     if (!this.isTracked) return undefined
-    const kinds = ['done', 'cancel'] as const
+    // The last worker may have died between storing a failure and its acknowledgement.
+    const kinds: KeptKind[] = this.#delivery.facts!.crashCount > 0 ? ['done', 'cancel', 'failed'] : ['done', 'cancel']
     const { kept } = await this.#store.records.lookUp(
       null,
       kinds.map((kind) => this.#nameOf(kind)),
       offset,
     )
     const done = kept.get(this.#nameOf('done'))
-    if (done === undefined) return kept.has(this.#nameOf('cancel')) ? 'cancel' : undefined
+    if (done === undefined) {
+      if (kept.has(this.#nameOf('cancel'))) return 'cancel'
+      // The job has not failed while it runs.
+      if (kept.has(this.#nameOf('failed'))) await this.#write([{ key: keptKey(this.#nameOf('failed')), value: null }])
+      return undefined
+    }
     const { position } = parseKeptValue(done.text)
     if (position === this.#origin || position === jobName(this.#running.job)) return 'done'
     // Another producer has copied the headers of a job that is done. This record is a job of its own, without a state.

@@ -63,6 +63,23 @@ describe('a failure', () => {
     expect([stage.calls.length, await failedCount(stage)]).toEqual([2, 0])
   })
 
+  test('stays failed if it was cancelled while it ran, and its worker died before the acknowledgement', async () => {
+    const stage = await setUp(0)
+    const { simulation, start, calls } = stage
+    const tracked = await openTracked(stage)
+    const { id } = await simulation.run(tracked.add('mail'))
+    {
+      using _ = replacing(DeadLetterWriter, 'write', (write, args) => write(...args).then(forever))
+      await start((job) => tracked.cancel(id!).then(() => job.reject('Down')), {}, 'ann')
+      await simulation.runFor(2000)
+    }
+    simulation.host('ann').kill()
+    await start(() => undefined)
+    await simulation.runFor(5000)
+    expect(await simulation.run(tracked.get(id!))).toMatchObject({ state: 'failed' })
+    expect([calls.length, await failedCount(stage), await stage.lag()]).toEqual([1, 1, 0])
+  })
+
   test('leaves the list if a worker that was paused succeeds afterwards', async () => {
     const stage = await setUp(1)
     const { simulation, start, calls } = stage
