@@ -10,7 +10,9 @@
 /** The jobs of an id are numbered from 0. */
 export type Deed =
   | { readonly kind: 'add'; readonly job: number; readonly isDelayed: boolean }
-  | { readonly kind: 'begin' | 'succeed' | 'fail' | 'retry'; readonly job: number }
+  /** `isRerun` is set if an earlier delivery of the same record was not acknowledged. */
+  | { readonly kind: 'begin'; readonly job: number; readonly isRerun: boolean }
+  | { readonly kind: 'succeed' | 'fail' | 'retry'; readonly job: number }
   | { readonly kind: 'get' | 'cancel' | 'forget' | 'runNow' | 'clearWaiting' | 'clearScheduled' }
   /** What is seen once things are quiet. */
   | { readonly kind: 'rest'; readonly isHeld: boolean; readonly delayed: number | undefined }
@@ -208,7 +210,10 @@ class Model {
       case 'begin': {
         const { job } = operation
         if (has(state, job, 'done')) return expiringEnds([job])
-        return endIf(has(state, job, 'queued') && !has(state, job, 'cancelled'), marked(state, job, 'running'))
+        const mayBegin = has(state, job, 'queued') && !has(state, job, 'cancelled')
+        const running = marked(state, job, 'running')
+        // If the last worker has died after it stored a failure, the job is no longer failed.
+        return [...endIf(mayBegin, running), ...endIf(mayBegin && operation.isRerun, unmarked(running, job, 'failed'))]
       }
       case 'succeed':
       case 'fail':

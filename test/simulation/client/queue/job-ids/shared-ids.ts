@@ -75,8 +75,9 @@ export class SharedIds {
 
   async handle(running: Job<number>, { timers, random }: Platform): Promise<number> {
     const { shared, job, kind, addedAtMs } = this.#jobs[running.json()]!
+    const isRerun = running.deliveryCount > 1
     // The worker has stored the start some time before.
-    shared.operations.push({ kind: 'begin', job, startMs: addedAtMs, endMs: this.#simulation.nowMs })
+    shared.operations.push({ kind: 'begin', job, isRerun, startMs: addedAtMs, endMs: this.#simulation.nowMs })
     await sleep(timers, random.int(kind === 'slow' ? 800 : 10))
     const fails = kind === 'broken' && running.header('__rookery.retry') === undefined
     shared.operations.push({
