@@ -1,10 +1,9 @@
 /** Reads the parts of a snapshot that have no slices. */
 
 import { listAcls } from '../../client/engine/admin/acls/index.ts'
-import { type Cluster, listQuotas, listUsers } from '../../client/engine/index.ts'
+import { type Cluster, listAllGroups, listQuotas, listUsers } from '../../client/engine/index.ts'
 import { someOf } from '../../foundation/base/index.ts'
 import {
-  listAllGroups,
   readBrokerSettingKeys,
   readGroupSettings,
   readGroups,
