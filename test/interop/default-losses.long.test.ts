@@ -1,5 +1,5 @@
 /**
- * Ways to lose records with default settings, tried on one node of Apache Kafka and one of Rookery. The results must be those of the
+ * Ways to lose records with default settings, tried on Apache Kafka and on Rookery. The results must be those of the
  * table in docs/guarantees.md. A refusal counts as safe, and so does an error that stops the reader.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,6 +9,7 @@ import kafkajs, { type Admin } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until } from '../support/condition.ts'
 import { BrokerProcess, type Settings } from '../support/processes/broker-process.ts'
+import { ClusterProcesses } from '../support/processes/cluster-processes.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { kafkaSystem } from '../support/processes/kafka-system.ts'
 import { builtApps, describeWithPeer, kafkaJars, type Peer } from '../support/processes/peers.ts'
@@ -34,13 +35,13 @@ type OpenReader = (node: Node, topic: string) => Reader | Promise<Reader>
 /** One node. Only its checks of retention come sooner than by default. */
 class Node implements AsyncDisposable {
   readonly #parent = mkdtempSync(join(tmpdir(), 'rookery-losses-'))
-  readonly #system: System
+  readonly system: System
   readonly #ports: readonly number[]
   #process: BrokerProcess | undefined
   #sentCount = 0
 
   private constructor(system: System, ports: readonly number[]) {
-    this.#system = system
+    this.system = system
     this.#ports = ports
   }
 
@@ -59,7 +60,7 @@ class Node implements AsyncDisposable {
   }
 
   async #launch(): Promise<void> {
-    const isKafka = this.#system === 'Kafka'
+    const isKafka = this.system === 'Kafka'
     const controller = `127.0.0.1:${this.#ports[1]}`
     const ofKafka = {
       'process.roles': 'broker,controller',
@@ -240,6 +241,51 @@ const addedPartition =
     return hasAll(await visit(node, topic, { open, partitions: [1] }), sent)
   }
 
+/** kafkajs would notice the partition after five minutes. A second member makes the group rebalance before that. */
+const addedUnderRunningGroup: Trap = async (node, topic) => {
+  await node.create(topic)
+  const first = await withKafkajs()(node, topic)
+  try {
+    await visit(node, topic, { open: () => ({ ...first, stop: async () => undefined }) })
+    await node.admin((admin) => admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] }))
+    await node.untilOffsets(topic, ({ length }) => length === 2)
+    const sent = await node.send(topic, 10, { partition: 1 })
+    const second = await withKafkajs()(node, topic)
+    const both = { ...second, values: () => [...first.values(), ...second.values()] }
+    return hasAll(await visit(node, topic, { open: () => both, partitions: [1] }), sent)
+  } finally {
+    await first.stop()
+  }
+}
+
+/** Node 1 is the controller. The record is safe if it is refused, since only node 2 could have it. */
+const withOneOfThreeReplicas: Trap = async ({ system }, topic) => {
+  await using cluster = await ClusterProcesses.start({
+    system: system === 'Kafka' ? kafkaSystem(kafkaJars) : undefined,
+    nodeCount: 4,
+    controllerCount: 1,
+    startTimeoutMs: 2 * timeoutMs,
+  })
+  const client = new Kafka({ brokers: [cluster.address(2)], connectionTimeout: 20_000, logLevel: logLevel.NOTHING })
+  const [admin, producer] = [client.admin(), client.producer({ retry: { retries: 0 } })]
+  try {
+    const replicaAssignment = [{ partition: 0, replicas: [2, 3, 4] }]
+    await until(async () => (await admin.describeCluster()).brokers.length === 3, 'all brokers have joined', timeoutMs)
+    await admin.createTopics({ topics: [{ topic, replicaAssignment }], waitForLeaders: false })
+    await cluster.untilInSync([topic])
+    await producer.connect()
+    await producer.send({ topic, messages: [{ value: 'with three replicas' }] })
+    for (const id of [3, 4]) await cluster.node(id).stop()
+    await cluster.untilInSync([topic], [2])
+    return await producer.send({ topic, messages: [{ value: 'with one replica' }] }).then(
+      () => false,
+      (error: Error) => error.message.includes('fewer in-sync replicas') || Promise.reject(error),
+    )
+  } finally {
+    await Promise.all([admin.disconnect(), producer.disconnect()])
+  }
+}
+
 const omitted =
   (settings: Settings): Trap =>
   async (node, topic) => {
@@ -278,7 +324,21 @@ const traps: Record<string, Trap> = {
     await node.create(offsetsTopic, 50)
     return (await node.setting(ConfigResourceTypes.TOPIC, offsetsTopic, 'cleanup.policy')) === 'compact'
   },
+  async 'A client creates `__consumer_offsets` first, with one partition'({ system }, topic) {
+    await using node = await Node.start(system)
+    await node.create(offsetsTopic)
+    await node.create(topic)
+    const isCompacted = (await node.setting(ConfigResourceTypes.TOPIC, offsetsTopic, 'cleanup.policy')) === 'compact'
+    const canForm = await visit(node, topic).then(
+      (reader) => !reader.hasFailed(),
+      (error: Error) => (error.name.startsWith('KafkaJS') ? false : Promise.reject(error)),
+    )
+    expect(canForm).toBe(system === 'Rookery')
+    return isCompacted || !canForm
+  },
   'A partition is added, and gets records before the group notices it': addedPartition(withKafkajs()),
+  'The same happens while the group runs': addedUnderRunningGroup,
+  'A record is written while two of three replicas are down': withOneOfThreeReplicas,
   'One setting of a compacted topic is changed': omitted({ 'cleanup.policy': 'compact' }),
   'One setting of a topic with `retention.ms=-1` is changed': omitted({ 'retention.ms': -1 }),
   async 'Records have their timestamps in seconds'(node, topic) {
