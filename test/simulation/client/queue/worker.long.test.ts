@@ -120,14 +120,18 @@ test('a worker with one slot does not wait for a sync after each job', async () 
   expect([...ends.values()][0]).toBeLessThan(50)
 })
 
-test.each([5, 10])('20 jobs that always fail are archived within 4 s at a delivery limit of %i', async (limit) => {
+// The waits double from 200 ms, so four add up to 3 s, and nine to 102 s.
+test.each([
+  [4, 5],
+  [130, 10],
+])('20 jobs that always fail are archived within %i s at a delivery limit of %i', async (seconds, limit) => {
   const { simulation, calls, start, configure, lag, sinceFirstCallMs } = await setUp(20)
   await configure('share.delivery.count.limit', `${limit}`)
   await start(fail)
-  await simulation.runUntil(() => calls.length === 20 * limit)
+  await simulation.runUntil(() => calls.length === 20 * limit, { maxVirtualMs: 200_000 })
   await simulation.runFor(100)
   expect(await lag()).toBe(0)
-  expect(sinceFirstCallMs()).toBeLessThan(4000)
+  expect(sinceFirstCallMs()).toBeLessThan(seconds * 1000)
 })
 
 test('a job waits for retryAfter() beyond its lock duration, while others run in its slot', async () => {
