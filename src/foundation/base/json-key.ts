@@ -1,4 +1,7 @@
-/** V8 hashes a longer string by its length alone, so a Map compares it with every other key of that length. */
+/**
+ * V8 hashes a longer string by its length alone, so a Map compares it with every other key of that length. A mere lookup makes
+ * the string such a key, in V8's own table of strings, even if the Map is empty.
+ */
 export const maxHashedLength = 16_383
 
 /**

@@ -18,14 +18,16 @@ interface User {
 /** The users with a SCRAM password, and those that `super.users` or an ACL names. Credentials are never read. */
 export function users(input: Input, { node, withClient, surveys }: CallContext): Promise<readonly User[]> {
   const survey = async (cluster: Cluster) => {
-    const scram = new Map((await listUsers(cluster)).map(({ name, credentials }) => [`User:${name}`, credentials]))
+    const withPassword = (await listUsers(cluster)).map((user) => ({ ...user, principal: `User:${user.name}` }))
+    const scram = new Map(withPassword.map(({ principal, credentials }) => [jsonKeyOf(principal), credentials]))
     const byPrincipal = Map.groupBy((await allAcls(cluster)) ?? [], ({ principal }) => jsonKeyOf(principal))
     const superUsers = superUsersOf(node.config.values)
     const withAcls = Array.from(byPrincipal.values(), (acls) => acls[0]!.principal)
-    const others = [...new Set([...scram.keys(), ...superUsers])].filter((each) => !byPrincipal.has(jsonKeyOf(each)))
+    const named = new Set([...withPassword.map(({ principal }) => principal), ...superUsers])
+    const others = [...named].filter((each) => !byPrincipal.has(jsonKeyOf(each)))
     return [...withAcls, ...others].sort().map((principal) => ({
       principal,
-      mechanisms: scram.get(principal)?.map(({ mechanism }) => mechanism) ?? [],
+      mechanisms: scram.get(jsonKeyOf(principal))?.map(({ mechanism }) => mechanism) ?? [],
       isSuperUser: superUsers.includes(principal),
       aclCount: byPrincipal.get(jsonKeyOf(principal))?.length ?? 0,
     }))
