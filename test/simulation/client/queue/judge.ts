@@ -28,6 +28,10 @@ export interface JobHistory {
   isAccepted: boolean
   runCount: number
   successCount: number
+  /** The worker whose handler has the job now. */
+  worker?: string | undefined
+  /** A fault, and not the poison, has killed a worker while it ran the job. */
+  wasHit?: true
   /** The result of `wait`, or the code of its error. */
   waited?: unknown
 }
@@ -46,8 +50,12 @@ export function judge(jobs: readonly JobHistory[], failed: ReadonlyMap<number, {
     ]
     const end = ends.filter(Boolean).join(' and ') || (runCount === 0 && hasRival ? 'dropped' : 'vanished')
     if (end === 'dropped') continue
+    // A job may share its first three crashes with the poison. It then runs alone, but a kill uses up that last try.
+    if (end === 'failed' && job.wasHit && failed.get(serial)!.error.includes('lost its worker')) continue
     if (end !== kinds[kind].end) {
-      throw new Error(`every job ends: job ${id} has ended as ${end}, and not as ${kinds[kind].end}`)
+      throw new Error(
+        `every job ends: job ${id} has ended as ${end}, and not as ${kinds[kind].end}. Its error: ${failed.get(serial)?.error}`,
+      )
     }
     // The worker that was to store the end has died too, so the broker has ended the job. The manual names this limit.
     if (kind === 'poison' && runCount < deliveryLimit && failed.get(serial)!.error.includes('delivery count exceeded'))
