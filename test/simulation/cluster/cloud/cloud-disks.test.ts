@@ -113,6 +113,8 @@ describe.each(['slow', 'slow-strict'] as const)('beside producers that alone fil
   check('checkpoints end before the journal is full, and stop no producer for long', 'saturated-journal', disk, {
     least: { checkpoints: disk === 'slow' ? 2 : 1, producerShare: 0.35 },
     most: { journalMib: 128, longestGapMs: 500 },
+    // By default a part of this load passes the journal by, once the disk is at its limit.
+    settings: ['log.journal.mode=always'],
   })
   check('a compacted topic stays bounded', 'saturated-compacted', disk, {
     least: { writtenMib: 300 },
