@@ -5,7 +5,6 @@ import { HeapBudget } from '../../foundation/platform/index.ts'
 import type { Logger, Metrics } from '../../foundation/telemetry/index.ts'
 import { FlushScheduler } from './appends/flush-scheduler.ts'
 import { type Claims, DirectoryClaims, type NewIdentity } from './directory/directory-claims.ts'
-import { CommitRoute } from './disk/commit-route.ts'
 import { DiskScheduler } from './disk/disk-scheduler.ts'
 import { DiskTally } from './disk/disk-tally.ts'
 import { PageCache } from './disk/page-cache.ts'
@@ -104,8 +103,15 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
   const disks = new Map(
     config.logDirs.map((path, directory) => {
       const tally = new DiskTally(options.diskTable && { table: options.diskTable, directory, thread, threadCount })
-      const route = new CommitRoute(config.values.logJournalMode, journalLimits.directSyncBytes)
-      return [resolve(path), new DiskScheduler({ platform, probe, tally, route, poolThreads: scheduler.maxConcurrent })]
+      const disk = new DiskScheduler({
+        platform,
+        probe,
+        tally,
+        journalMode: config.values.logJournalMode,
+        directSyncBytes: journalLimits.directSyncBytes,
+        poolThreads: scheduler.maxConcurrent,
+      })
+      return [resolve(path), disk]
     }),
   )
   probe.watchRoutes(Array.from(disks.values(), ({ route }) => route))

@@ -5,6 +5,7 @@
  * What counts as large depends on the disk. Say that each log has 64 KiB for a commit. While the disk keeps up, the journal
  * saves processor time. At the disk's cap on bytes, it would halve the rate.
  */
+import type { DiskMeter } from './disk-meter.ts'
 
 /** The values of `log.journal.mode`. */
 type JournalMode = 'auto' | 'always' | 'never'
@@ -24,26 +25,26 @@ export class CommitRoute {
   readonly mode: JournalMode
   /** Set by the journal, which takes no entries while the disk has little free space. */
   isShortOfSpace: boolean = false
-  /** Set by the disk's scheduler after each commit: `DiskMeter.wasLimitLately`. */
-  wasLimitLately: boolean = false
   readonly #directSyncBytes: number
+  readonly #meter: Pick<DiskMeter, 'wasLimitLately'>
 
   /** `directSyncBytes` is that of `JournalLimits`. */
-  constructor(mode: JournalMode, directSyncBytes: number) {
+  constructor(mode: JournalMode, directSyncBytes: number, meter: Pick<DiskMeter, 'wasLimitLately'>) {
     this.mode = mode
     this.#directSyncBytes = directSyncBytes
+    this.#meter = meter
   }
 
   get state(): RouteState {
     if (this.isShortOfSpace) return 'short-of-space'
     if (this.mode !== 'auto') return this.mode
-    return this.wasLimitLately ? 'short-of-bytes' : 'usual'
+    return this.#meter.wasLimitLately ? 'short-of-bytes' : 'usual'
   }
 
   /** True if a log with `newBytes` should sync its own segment, while `logCount` logs wait for a commit. */
   choosesOwnSync(newBytes: number, recentSyncBytes: number, hasBytesBehind: boolean, logCount: number): boolean {
     if (this.mode === 'always') return newBytes >= Math.min(usualOwnSyncBytes, 8 * this.#directSyncBytes)
-    const ownSyncBytes = this.wasLimitLately ? limitOwnSyncBytes : usualOwnSyncBytes
+    const ownSyncBytes = this.#meter.wasLimitLately ? limitOwnSyncBytes : usualOwnSyncBytes
     // The first batch after a large sync is seldom alone. The others gather while it is synced, but not during a quick commit.
     if (Math.max(newBytes, recentSyncBytes) >= ownSyncBytes) return true
     if (logCount > fewLogs) return newBytes >= 8 * this.#directSyncBytes

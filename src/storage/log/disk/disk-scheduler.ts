@@ -2,7 +2,7 @@ import { assert, Deque, unlessAborted } from '../../../foundation/base/index.ts'
 import type { Platform, Timer } from '../../../foundation/platform/index.ts'
 import type { LogProbe } from '../probe.ts'
 import { firstDepth, nextDepth } from './background-depth.ts'
-import type { CommitRoute } from './commit-route.ts'
+import { CommitRoute } from './commit-route.ts'
 import { DiskMeter } from './disk-meter.ts'
 import type { DiskTally } from './disk-tally.ts'
 import type { DiskTurn, DiskUse, DiskUser, LogDisk } from './disk-types.ts'
@@ -26,7 +26,9 @@ interface DiskSchedulerOptions {
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'files'>
   readonly probe: LogProbe
   readonly tally: DiskTally
-  readonly route: CommitRoute
+  readonly journalMode: CommitRoute['mode']
+  /** That of `JournalLimits`. */
+  readonly directSyncBytes: number
   /** The threads of libuv's pool that this event loop may use. */
   readonly poolThreads: number
 }
@@ -61,6 +63,7 @@ const freeTurn: DiskTurn = { end: () => {} }
  * Each thread has its own scheduler for a directory. They see each other's work in the `DiskTally`.
  */
 export class DiskScheduler implements LogDisk {
+  readonly route: CommitRoute
   readonly #options: DiskSchedulerOptions
   readonly #meter: DiskMeter
   readonly #lanes = new Map<DiskUse, Lane>()
@@ -82,6 +85,7 @@ export class DiskScheduler implements LogDisk {
   constructor(options: DiskSchedulerOptions) {
     this.#options = options
     this.#meter = new DiskMeter(options.tally, options.platform)
+    this.route = new CommitRoute(options.journalMode, options.directSyncBytes, this.#meter)
   }
 
   get tally(): DiskTally {
@@ -94,10 +98,6 @@ export class DiskScheduler implements LogDisk {
 
   get wasLimitLately(): boolean {
     return this.#meter.wasLimitLately
-  }
-
-  get route(): CommitRoute {
-    return this.#options.route
   }
 
   get hasCommits(): boolean {
@@ -137,7 +137,6 @@ export class DiskScheduler implements LogDisk {
     probe.committedBytes.value += sizeBytes
     if (platform.files.isVolatile) return
     this.#meter.onCommit(nowMs, durationMs, isAlone)
-    this.route.wasLimitLately = this.#meter.wasLimitLately
   }
 
   // Background work

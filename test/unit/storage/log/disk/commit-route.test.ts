@@ -4,7 +4,7 @@ import { CommitRoute } from '../../../../../src/storage/log/disk/commit-route.ts
 const kib = 1024
 
 function routeOf(mode: CommitRoute['mode'], wasLimitLately: boolean) {
-  return Object.assign(new CommitRoute(mode, 64 * kib), { wasLimitLately })
+  return new CommitRoute(mode, 64 * kib, { wasLimitLately })
 }
 
 test.each([

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { pause } from '../../../../../src/foundation/platform/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
-import { CommitRoute } from '../../../../../src/storage/log/disk/commit-route.ts'
 import { DiskScheduler } from '../../../../../src/storage/log/disk/disk-scheduler.ts'
 import { createDiskTable, DiskTally } from '../../../../../src/storage/log/disk/disk-tally.ts'
 import { DiskWatch } from '../../../../../src/storage/log/disk/disk-watch.ts'
@@ -25,7 +24,8 @@ function setUp() {
       platform,
       probe: new LogProbe(metrics),
       tally,
-      route: new CommitRoute('auto', 65_536),
+      journalMode: 'auto',
+      directSyncBytes: 65_536,
       poolThreads: 15,
     })
   }) as [DiskScheduler, DiskScheduler]
@@ -90,6 +90,20 @@ test('work that is aborted while it waits rejects at once, and gives its turn to
   expect(await simulation.run(next)).toBe('ran')
 })
 
+test('the journal is back in its usual state 10 s after the last commit on a disk at its limit', async () => {
+  const { simulation, platform, first } = setUp()
+  const commitFor = async (durationMs: number) => {
+    const commit = first.beginCommit()
+    await simulation.run(pause(platform.timers, durationMs))
+    first.endCommit(commit, megabyte)
+  }
+  await commitFor(1)
+  for (let i = 0; i < 40; i++) await commitFor(50)
+  expect(first.route.state).toBe('short-of-bytes')
+  await simulation.runFor(10_000)
+  expect(first.route.state).toBe('usual')
+})
+
 test('a disk that limits the producers for 15 s is reported with its users, and a lightly used one is not', async () => {
   const conditionsOf = async (sizeBytes: number, producerCount: number) => {
     const { simulation, clock, first, produce, read } = setUp()
@@ -136,7 +150,8 @@ test('a thread that starts after the commits of another still gets its turns', a
     platform,
     probe: new LogProbe(new Metrics()),
     tally,
-    route: new CommitRoute('auto', 65_536),
+    journalMode: 'auto',
+    directSyncBytes: 65_536,
     poolThreads: 15,
   })
   let doneCount = 0
