@@ -68,7 +68,7 @@ export async function readClusterParts(
   const isUnread = ({ groupId }: { readonly groupId: string }) =>
     denied.has(groupId) || (leaderless.size > 0 && !readIds.has(groupId))
   if (leaderless.size > 0) {
-    const reason = `The groups in these partitions have old offsets, or none, because there is no leader: ${someOf([...leaderless])}`
+    const reason = `The groups in these partitions have old offsets, or none, because no broker coordinates them: ${someOf([...leaderless])}`
     leftOut.add(reason)
     onUnreadGroups(reason)
   }

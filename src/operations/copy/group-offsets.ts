@@ -31,11 +31,11 @@ export interface GroupReading {
   /** Gets a sentence for each other thing that cannot be read. */
   readonly onLeftOut?: (text: string) => void
   /**
-   * Gets each partition of `__consumer_offsets` that has no leader. The groups of the other partitions are read, and those of
-   * `knownIds` only if they are listed. Without this callback, such a partition fails the whole reading.
+   * Gets each partition of `__consumer_offsets` that has no coordinator. The groups of the other partitions are read, and those
+   * of `knownIds` only if they are listed. Without this callback, such a partition fails the whole reading.
    */
   readonly onLeaderless?: ((partition: string) => void) | undefined
-  /** The groups to read, if the caller has listed them. It is complete if no partition was without a leader. */
+  /** The groups to read, if the caller has listed them. It is complete if no partition was without a coordinator. */
   readonly listing?: { readonly groups: readonly GroupListing[]; readonly isComplete: boolean }
 }
 

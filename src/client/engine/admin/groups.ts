@@ -5,7 +5,12 @@ import {
   RookeryError,
   type TopicPartition,
 } from '../../../foundation/base/index.ts'
-import { apis, ErrorCode, type OffsetFetchResponse } from '../../../foundation/protocol/index.ts'
+import {
+  apis,
+  ErrorCode,
+  type ListGroupsResponse,
+  type OffsetFetchResponse,
+} from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
@@ -32,39 +37,48 @@ export interface GroupListing {
   readonly type: string
 }
 
-/** The partitions of `__consumer_offsets`, and those that some broker has listed. Only Rookery tells them, from 0.15 on. */
-interface Coverage {
-  partitionCount: number
-  readonly listed: Set<number>
-}
+/** One broker's word on the partitions of `__consumer_offsets`. Only Rookery gives it, from 0.15 on. */
+type Coverage = Pick<ListGroupsResponse, 'partitionCount' | 'listedPartitions'>
 
 /**
  * A listing that misses no group, also while coordinators move or are down. Use it wherever the absence of a group decides
  * something. See `listAtCoordinators` for `onLeaderless`.
  */
-export function listAllGroups(cluster: Cluster, onLeaderless?: (partition: string) => void) {
+export async function listAllGroups(cluster: Cluster, onLeaderless?: (partition: string) => void) {
+  let unlisted: readonly number[] = []
   const list = async () => {
-    const coverage = { partitionCount: 0, listed: new Set<number>() }
-    const groups = await listGroups(cluster, coverage)
+    const coverages: Coverage[] = []
+    const groups = await listGroups(cluster, coverages)
     // The metadata doesn't show a leader whose disk is full, and not every user may see it.
-    if (onLeaderless === undefined && coverage.listed.size < coverage.partitionCount)
+    unlisted = unlistedPartitions(coverages)
+    if (onLeaderless === undefined && unlisted.length > 0)
       expectNoError('Groups', ErrorCode.COORDINATOR_NOT_AVAILABLE, 'Some groups have no coordinator')
     return groups
   }
-  return listAtCoordinators(cluster, offsetsTopic, list, ({ groupId }) => groupId, onLeaderless)
+  const groups = await listAtCoordinators(cluster, offsetsTopic, list, ({ groupId }) => groupId, onLeaderless)
+  for (const partition of unlisted) onLeaderless?.(partitionName(offsetsTopic, partition))
+  return groups
+}
+
+/** The partitions that no broker has listed. A broker that doesn't tell, as during an upgrade, may have listed any of them. */
+function unlistedPartitions(coverages: readonly Coverage[]): number[] {
+  const counts = coverages.map(({ partitionCount }) => partitionCount)
+  if (counts.includes(-1)) return []
+  const listed = new Set(coverages.flatMap(({ listedPartitions }) => listedPartitions))
+  return [...Array(Math.max(0, ...counts)).keys()].filter((partition) => !listed.has(partition))
 }
 
 /** Lists the groups of all brokers, sorted by id. Those without a coordinator are missing. */
-export async function listGroups(cluster: Cluster, coverage?: Coverage): Promise<readonly GroupListing[]> {
+export async function listGroups(cluster: Cluster, coverages?: Coverage[]): Promise<readonly GroupListing[]> {
   const groups: GroupListing[] = []
   for (const { nodeId } of (await cluster.refresh([])).brokers) {
     try {
-      for (const group of await groupsOf(cluster, nodeId, coverage)) groups.push(group)
+      for (const group of await groupsOf(cluster, nodeId, coverages)) groups.push(group)
     } catch (error) {
       if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.
-      coverage?.listed.clear()
-      return await listGroups(cluster, coverage)
+      coverages?.splice(0)
+      return await listGroups(cluster, coverages)
     }
   }
   groups.sort((left, right) => (left.groupId < right.groupId ? -1 : Number(left.groupId > right.groupId)))
@@ -72,14 +86,13 @@ export async function listGroups(cluster: Cluster, coverage?: Coverage): Promise
   return groups.filter(({ groupId }, index) => groupId !== groups[index + 1]?.groupId)
 }
 
-async function groupsOf(cluster: Cluster, coordinatorId: number, coverage?: Coverage): Promise<GroupListing[]> {
+async function groupsOf(cluster: Cluster, coordinatorId: number, coverages?: Coverage[]): Promise<GroupListing[]> {
   const connection = await cluster.watched(coordinatorId)
   for (const retryState = cluster.retryState(); ;) {
-    const request = { asksPartitions: coverage !== undefined }
+    const request = { asksPartitions: coverages !== undefined }
     const { errorCode, groups, partitionCount, listedPartitions } = await connection.call(apis.ListGroups, request)
     if (errorCode === 0) {
-      if (coverage !== undefined) coverage.partitionCount = Math.max(coverage.partitionCount, partitionCount)
-      for (const partition of listedPartitions) coverage?.listed.add(partition)
+      coverages?.push({ partitionCount, listedPartitions })
       const listed = groups.map((group) => listingOf(group, coordinatorId))
       return connection.serves(apis.ListGroups, versionWithStates) ? listed : await withStates(connection, listed)
     }

@@ -31,8 +31,8 @@ export const ListGroupsResponse = response({
     throttleTimeMs: int32({ versions: '1+', ignorable: true }),
     errorCode: int16(),
     groups: longArray(listedGroupFields),
-    /** The partitions of `__consumer_offsets`, and those of them whose groups are in this response. */
-    partitionCount: int32({ versions: '3+', default: 0, tag: 10_000 }),
+    /** The partitions of `__consumer_offsets`, and those of them whose groups are in this response. -1 if not told. */
+    partitionCount: int32({ versions: '3+', default: -1, tag: 10_000 }),
     listedPartitions: arrayOf(int32(), { versions: '3+', tag: 10_001 }),
   },
 })

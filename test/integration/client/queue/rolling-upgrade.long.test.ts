@@ -110,7 +110,13 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
 
   await using _new = await work(options, ledger.handlerOf('new'))
   await keepBusy(async () => undefined)
-  for (const id of cluster.ids) await keepBusy(() => cluster.upgrade(id))
+  for (const id of cluster.ids) {
+    await keepBusy(() => cluster.upgrade(id))
+    // The first worker of a group needs the groups of all coordinators, whatever their release.
+    await expect(work({ ...options, group: 'renamed' }, () => undefined)).rejects.toMatchObject({
+      code: 'FROM_REQUIRED',
+    })
+  }
 
   await using queue = await openQueue({ ...target, track })
   await ledger.runRound(oldPlain, queue)

@@ -168,7 +168,7 @@ test('a backup keeps the old offsets of groups without a coordinator, and reads 
         b: 2,
         c: 2,
       })
-      expect(reasons).toEqual([expect.stringContaining('because there is no leader: __consumer_offsets-')])
+      expect(reasons).toEqual([expect.stringContaining('because no broker coordinates them: __consumer_offsets-')])
       // A promotion needs all groups. Its listing ends at the timeout.
       await expect(readGroups(cluster, new Set(['t']))).rejects.toThrow('__consumer_offsets-')
       cluster.close()

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { CoordinatorRuntime } from '../../../../src/broker/coordinators/runtime/runtime.ts'
 import {
   deadLetterTopicKey,
   deleteGroup,
@@ -7,6 +8,7 @@ import {
   listAllGroups,
 } from '../../../../src/client/engine/index.ts'
 import { apis, ErrorCode } from '../../../../src/foundation/protocol/index.ts'
+import { readClusterParts } from '../../../../src/operations/backup/cluster-parts.ts'
 import { forEachGroup } from '../../../../src/operations/copy/group-offsets.ts'
 import {
   GroupCopier,
@@ -23,6 +25,7 @@ import { renewOutdatedOffsets } from '../../../../src/operations/copy/outdated-o
 import { Ledger } from '../../../../src/operations/mirror/ledger.ts'
 import { LiveGroups } from '../../../../src/operations/mirror/live-groups.ts'
 import { MirroredGroups } from '../../../../src/operations/mirror/mirrored-groups.ts'
+import { replacing } from '../../simulator/cluster/replacing.ts'
 import { bug, ignore, type Move, onMove, onSource, orders, type Side } from './move.ts'
 import { refusal, type Wire } from './wire.ts'
 
@@ -47,6 +50,25 @@ describe('consumer groups', () => {
       await read(refusal(ErrorCode.GROUP_ID_NOT_FOUND))
       await expect(read(refusal(denied))).rejects.toMatchObject({ errorCode: denied })
       await expect(read(bug, ignore)).rejects.toBe(bug)
+    }))
+
+  test('a backup names the groups that no broker coordinates, and keeps their old offsets', () =>
+    onSource(async (side) => {
+      const reasons: string[] = []
+      const described = [await side.describe()]
+      const backUp = (base?: object) =>
+        readClusterParts(side.cluster, described, base as never, 0, (reason) => void reasons.push(reason))
+      await side.commit('billing', 1)
+      const base = await backUp()
+      expect(reasons).toEqual([])
+
+      // So it is on a full disk, where the metadata still names a leader.
+      using _ = replacing(CoordinatorRuntime, 'partitions', () => [])
+      const reason = expect.stringContaining('no broker coordinates them: __consumer_offsets-0')
+      expect(await backUp()).toMatchObject({ groups: [], leftOut: [reason] })
+      await side.commit('billing', 2)
+      expect(await backUp(base)).toMatchObject({ groups: [{ groupId: 'billing', commits: [{ offset: 1 }] }] })
+      expect(reasons).toEqual([reason, reason])
     }))
 
   test('a group that comes back is committed again, and one that a member has just joined is left alone', () =>
