@@ -1,10 +1,6 @@
+import { keptRetentionKeys } from '../control-plane/controller/index.ts'
 import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/coordination/index.ts'
-import {
-  builtInRetention,
-  type ConfigsImage,
-  type MetadataImage,
-  type TopicImage,
-} from '../control-plane/metadata/index.ts'
+import type { ConfigsImage, MetadataImage, TopicImage } from '../control-plane/metadata/index.ts'
 import { chunksOf, messageOf, RookeryError, type Uuid } from '../foundation/base/index.ts'
 import {
   isInternalTopic,
@@ -302,22 +298,9 @@ function replacement(
   changes: Configs,
 ): AlterConfigRequest {
   // A replacement keeps these unless it names them.
-  const retentionKeys = [...builtInRetention.keys()]
   const kept = {
-    topic: [
-      ...topicStateKeys,
-      topicKeys.schedulePaused.name,
-      ...retentionKeys,
-      'min.compaction.lag.ms',
-      'delete.retention.ms',
-      'message.timestamp.type',
-    ],
-    broker: [
-      ...retentionKeys.map((key) => `log.${key}`),
-      'log.cleaner.min.compaction.lag.ms',
-      'log.cleaner.delete.retention.ms',
-      'log.message.timestamp.type',
-    ],
+    topic: [...topicStateKeys, topicKeys.schedulePaused.name, ...keptRetentionKeys.topic],
+    broker: keptRetentionKeys.broker,
     group: [],
   }[resourceType]
   const removals = kept.map((key) => [key, null] as const)

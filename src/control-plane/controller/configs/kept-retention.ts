@@ -24,6 +24,16 @@ const compactionDelays = new Map([
 /** The keys that can replace a client's timestamps. Without `LogAppendTime`, retention deletes records with old ones on arrival. */
 const timestampTypeKeys = ['message.timestamp.type', 'log.message.timestamp.type']
 
+/** Every key that `keptRetentionOf` may return. A replacement that names them all leaves nothing behind. */
+export const keptRetentionKeys: Readonly<Record<'topic' | 'broker', readonly string[]>> = {
+  topic: [...builtInRetention.keys(), ...compactionDelays.keys(), 'message.timestamp.type'],
+  broker: [
+    ...[...builtInRetention.keys()].map((key) => `log.${key}`),
+    ...[...compactionDelays.keys()].map((key) => `log.cleaner.${key}`),
+    'log.message.timestamp.type',
+  ],
+}
+
 /** The settings of a topic or of brokers whose removal would delete records. */
 export function keptRetentionOf(image: MetadataImage, resource: Resource, settings: ControllerSettings) {
   const { resourceType, resourceName } = resource
