@@ -45,7 +45,9 @@ describeWithPeer('namespaces', 'Windows', (namespaces) => {
     })
 
     test('the smoke tests pass', { timeout: 2 * timeoutMs }, async () => {
-      const { exitCode, output } = await runNode('scripts/test.ts', '--maxWorkers=1', 'test/smoke')
+      // One test moves a manual clock by a year, and Wine is slow at each of the event loop's turns on the way.
+      const flags = ['--maxWorkers=1', `--testTimeout=${timeoutMs}`]
+      const { exitCode, output } = await runNode('scripts/test.ts', ...flags, 'test/smoke')
       expect(exitCode, output).toBe(0)
       expect(output).toMatch(/Tests +\d+ passed \(\d+\)/)
     })
