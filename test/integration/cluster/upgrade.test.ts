@@ -118,6 +118,22 @@ test(
   () => expectRefusedThenUpgraded('0.13'),
 )
 
+test('this release refuses a cluster whose upgrade to 0.14 has left out a broker, and joins once that has stopped', {
+  tags: 'long',
+  timeout: 300_000,
+}, async () => {
+  await using cluster = await ClusterProcesses.start({
+    checkout: await releasedCheckout('0.13'),
+    controllerCount: 1,
+    config: { 'broker.session.timeout.ms': 60_000 },
+  })
+  await cluster.downgrade(1, await releasedCheckout('0.14'))
+
+  await expect(cluster.upgrade(2)).rejects.toThrow('Node 3 runs Rookery 0.13 or older')
+  await cluster.node(3).stop()
+  await cluster.upgrade(2)
+})
+
 test.for(['0.12', '0.10', '0.9', '0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2', '0.1'] as const)(
   '%s and this release refuse each other by name, and its cluster is upgraded as a whole',
   { tags: 'long', timeout: 300_000 },
