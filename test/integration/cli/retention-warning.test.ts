@@ -148,6 +148,24 @@ test("topics alter warns a user who may not read the broker's defaults", async (
   ])
 })
 
+test('a script needs --yes to change the retention of a topic that its user may not describe', async () => {
+  await using broker = await startBroker({
+    config: {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': true,
+    },
+    topics: ['orders'],
+  })
+  const run = (line: string) => rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
+  expect(await run('acls add --user ANONYMOUS --topic orders --allow alter-configs')).toMatchObject({ code: 0 })
+  expect(await run('topics alter orders --config retention.ms=1000')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('This may delete records of orders'),
+  })
+  expect(await run('topics alter orders --config retention.ms=1000 --yes')).toMatchObject({ code: 0 })
+  expect((await run('topics alter mistyped --config retention.ms=1000')).stderr).not.toContain('may delete')
+})
+
 test("configs alter also considers the retention of a partition's followers", async () => {
   await using cluster = await startCluster({
     nodes: 3,

@@ -60,8 +60,16 @@ export async function retentionChanges(
   const ids = [...cluster.addresses.keys()]
   const asked = isOfBrokers || keys.some((key) => changeOf(key)?.operation === 'delete') ? ids : []
   const brokers = new Map(await Promise.all(asked.map(async (id) => [id, await brokerDefaults(cluster, id)] as const)))
-  for (const settings of await surveyTopicSettings(cluster, [...partitionsByTopic.keys()], [...keys, tieringKey])) {
+  const names = isOfBrokers
+    ? [...partitionsByTopic.keys()]
+    : resources.filter(({ kind }) => kind === 'topic').map(({ name }) => name)
+  for (const settings of await surveyTopicSettings(cluster, names, [...keys, tieringKey])) {
     const { topic, own, effective } = settings
+    if (!partitionsByTopic.has(topic)) {
+      // AlterConfigs does not imply Describe, so a user may change a topic that the metadata leaves out.
+      if (settings.errorCode === 0) found.uncheckedTopics.add(topic)
+      continue
+    }
     if (settings.errorCode !== 0) {
       found.uncheckedTopics.add(topic)
       continue
