@@ -13,7 +13,7 @@ export function bytesOfTopic(topic: Pick<TopicImage, 'name' | 'partitions'> | un
 /** The settings of one resource, whose key in the image is `resource`. */
 export function bytesOfConfigs(resource: string, configs: ReadonlyMap<string, string> | undefined): number {
   if (configs === undefined || configs.size === 0) return 0
-  let bytes = 190 + emptyMapBytes + stringBytes(resource)
+  let bytes = 100 + emptyMapBytes + stringBytes(resource)
   for (const [key, value] of configs) bytes += mapEntryBytes + stringBytes(key) + stringBytes(value)
   return bytes
 }
