@@ -107,7 +107,7 @@ async function dumpFolder(peer: Peer, folder: string): Promise<Dump> {
   const offsets = of('.log').filter((file) => file.includes('__consumer_offsets-'))
   const dump = async (paths: readonly string[], ...options: string[]) => {
     expect(paths.length).toBeGreaterThan(0)
-    const args = [...withoutJvmWarnings, 'org.apache.kafka.tools.DumpLogSegments', ...options, '--files', paths.join(',')]
+    const args = [...toolWithoutWarnings, ...options, '--files', paths.join(',')]
     const { exitCode, stdout, stderr, output } = await runPeer(peer, args)
     expect(exitCode, output.slice(-5_000)).toBe(0)
     expect(stderr.replace(beforeTheFirst, '')).toBe('')
@@ -141,7 +141,11 @@ async function dumpFolder(peer: Peer, folder: string): Promise<Dump> {
 }
 
 /** The tool names faults on stderr, where Java 25 would also warn of Kafka's native code. */
-const withoutJvmWarnings = ['--enable-native-access=ALL-UNNAMED', '--sun-misc-unsafe-memory-access=allow']
+const toolWithoutWarnings = [
+  '--enable-native-access=ALL-UNNAMED',
+  '--sun-misc-unsafe-memory-access=allow',
+  'org.apache.kafka.tools.DumpLogSegments',
+]
 
 /** The tool begins with -1 in every file, so that it misses something before each segment but the one at 0. */
 const beforeTheFirst = /^Non-consecutive offsets in .*\/0*(\d+)\.log\n {2}-1 is followed by \1\n/gm

@@ -13,7 +13,7 @@ export const stateSettings = {
   ...standardAuthorizer,
   'super.users': 'User:ANONYMOUS',
   // With an authorizer, the metrics would otherwise not name the client behind a flood.
-  'http.hide.names': false,
+  'http.hide.names': 'false',
   'group.initial.rebalance.delay.ms': 0,
   'group.consumer.max.session.timeout.ms': 1_800_000,
   'group.consumer.session.timeout.ms': 1_800_000,
