@@ -104,7 +104,7 @@ export const refusals = {
     },
     end: (topic) => topic.create(),
     isRetried: true,
-    isRetriedUntilEnd: ({ client, position }: Case): boolean => client === 'platformatic' && position === 'first',
+    isRetriedUntilEnd: ({ client }: Case): boolean => client === 'platformatic',
   },
   denied: {
     async begin(topic) {
