@@ -48,7 +48,7 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
   },
   'a former leader answers lookups': {
     install: () => replacing(LeadershipProofs, 'prove', () => true),
-    property: /^(the last state is returned|a finished job stays finished)/,
+    property: /^(one order|the last state is returned|a finished job stays finished)/,
   },
   'a job is acknowledged without its result': {
     install: () => replacing(KeptState, 'storeDone', async () => true),
