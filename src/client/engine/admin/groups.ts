@@ -42,22 +42,25 @@ type Coverage = Pick<ListGroupsResponse, 'partitionCount' | 'listedPartitions'>
 
 /**
  * A listing that misses no group, also while coordinators move or are down. Use it wherever the absence of a group decides
- * something. See `listAtCoordinators` for `onLeaderless`.
+ * something. A partition of `__consumer_offsets` without a coordinator fails the listing at the timeout. A caller that can do
+ * without its groups gives `onLeaderless`, which gets the partition's name.
  */
 export async function listAllGroups(cluster: Cluster, onLeaderless?: (partition: string) => void) {
+  const mayBePartial = onLeaderless !== undefined
   let unlisted: readonly number[] = []
   const list = async () => {
     const coverages: Coverage[] = []
     const groups = await listGroups(cluster, coverages)
     // The metadata doesn't show a leader whose disk is full, and not every user may see it.
     unlisted = unlistedPartitions(coverages)
-    if (onLeaderless === undefined && unlisted.length > 0)
+    if (!mayBePartial && unlisted.length > 0)
       expectNoError('Groups', ErrorCode.COORDINATOR_NOT_AVAILABLE, 'Some groups have no coordinator')
     return groups
   }
-  const groups = await listAtCoordinators(cluster, offsetsTopic, list, ({ groupId }) => groupId, onLeaderless)
-  for (const partition of unlisted) onLeaderless?.(partitionName(offsetsTopic, partition))
-  return groups
+  const idOf = ({ groupId }: GroupListing) => groupId
+  const { entries, leaderless } = await listAtCoordinators(cluster, offsetsTopic, list, idOf, { mayBePartial })
+  for (const partition of new Set([...leaderless, ...unlisted])) onLeaderless?.(partitionName(offsetsTopic, partition))
+  return entries
 }
 
 /** The partitions that no broker has listed. A broker that doesn't tell, as during an upgrade, may have listed any of them. */

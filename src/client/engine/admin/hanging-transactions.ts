@@ -125,7 +125,8 @@ async function coordinatorStates(
     }
     return described
   }
-  return new Map(await listAtCoordinators(cluster, transactionsTopic, describeAll, ([producerId]) => `${producerId}`))
+  const { entries } = await listAtCoordinators(cluster, transactionsTopic, describeAll, ([id]) => `${id}`)
+  return new Map(entries)
 }
 
 /** A listing silently leaves out the ids that the user may not describe. Any broker checks that permission first. */

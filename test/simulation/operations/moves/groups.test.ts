@@ -71,6 +71,19 @@ describe('consumer groups', () => {
       expect(reasons).toEqual([reason, reason])
     }))
 
+  test('a listing is complete if a coordinator is elected while it runs', () =>
+    onSource(async (side) => {
+      const { cluster, wire } = side
+      await side.commit('billing', 1)
+      const elect = wire.edit(apis.Metadata, ({ topics }) => {
+        for (const { partitions } of topics) for (const partition of partitions) partition.leaderId = -1
+      })
+      wire.before(apis.ListGroups, async () => elect())
+      const leaderless: string[] = []
+      expect(await listAllGroups(cluster, (name) => void leaderless.push(name))).toMatchObject([{ groupId: 'billing' }])
+      expect(leaderless).toEqual([])
+    }))
+
   test('a group that comes back is committed again, and one that a member has just joined is left alone', () =>
     onSource(async ({ cluster, wire }) => {
       const copier = new GroupCopier(cluster, false)
