@@ -65,13 +65,10 @@ export async function retentionChanges(
     : resources.filter(({ kind }) => kind === 'topic').map(({ name }) => name)
   for (const settings of await surveyTopicSettings(cluster, names, [...keys, tieringKey])) {
     const { topic, own, effective } = settings
-    if (!partitionsByTopic.has(topic)) {
+    const [isListed, hasSettings] = [partitionsByTopic.has(topic), settings.errorCode === 0]
+    if (!isListed || !hasSettings) {
       // AlterConfigs does not imply Describe, so a user may change a topic that the metadata leaves out.
-      if (settings.errorCode === 0) found.uncheckedTopics.add(topic)
-      continue
-    }
-    if (settings.errorCode !== 0) {
-      found.uncheckedTopics.add(topic)
+      if (isListed || hasSettings) found.uncheckedTopics.add(topic)
       continue
     }
     const needsBroker = isOfBrokers || keys.some((key) => own.has(key) && changeOf(key)?.operation === 'delete')

@@ -22,15 +22,15 @@ const compactionDelays = new Map([
 ])
 
 /** The keys that can replace a client's timestamps. Without `LogAppendTime`, retention deletes records with old ones on arrival. */
-const timestampTypeKeys = ['message.timestamp.type', 'log.message.timestamp.type']
+const timestampTypeKeys = { topic: 'message.timestamp.type', broker: 'log.message.timestamp.type' }
 
 /** Every key that `keptRetentionOf` may return. A replacement that names them all leaves nothing behind. */
 export const keptRetentionKeys: Readonly<Record<'topic' | 'broker', readonly string[]>> = {
-  topic: [...builtInRetention.keys(), ...compactionDelays.keys(), 'message.timestamp.type'],
+  topic: [...builtInRetention.keys(), ...compactionDelays.keys(), timestampTypeKeys.topic],
   broker: [
     ...[...builtInRetention.keys()].map((key) => `log.${key}`),
     ...[...compactionDelays.keys()].map((key) => `log.cleaner.${key}`),
-    'log.message.timestamp.type',
+    timestampTypeKeys.broker,
   ],
 }
 
@@ -45,7 +45,9 @@ export function keptRetentionOf(image: MetadataImage, resource: Resource, settin
   const ofCompaction = [...own].filter(
     ([key, value]) => mayCompact && Number(value) > (compactionDelays.get(key.replace('log.cleaner.', '')) ?? Infinity),
   )
-  const ofTimestamps = [...own].filter(([key, value]) => timestampTypeKeys.includes(key) && value === 'LogAppendTime')
+  const ofTimestamps = [...own].filter(
+    ([key, value]) => Object.values(timestampTypeKeys).includes(key) && value === 'LogAppendTime',
+  )
   const ofRetention = [...builtInRetention.keys()].flatMap((key) => {
     const name = resourceType === 'broker' ? `log.${key}` : key
     const value = own.get(name)
