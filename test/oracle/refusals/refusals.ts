@@ -46,7 +46,15 @@ class Topic {
       (await this.admin.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 })).topics[0]!
     await expect.poll(async () => errorName((await create()).errorCode)).toMatch(/NONE|TOPIC_ALREADY_EXISTS/)
     await this.untilWriteGets('NONE')
+    await this.#untilProducersPartitionIsLed()
     await this.#untilEveryBrokerKnowsIt()
+  }
+
+  /** Kafka opens a topic's partitions one by one, and answers NOT_LEADER_OR_FOLLOWER for the others meanwhile. */
+  async #untilProducersPartitionIsLed(): Promise<void> {
+    const topics = [{ name: this.name, partitions: [{ partitionIndex: 0, timestamp: -1n }] }]
+    const list = async () => (await this.admin.request(apis.ListOffsets, 5, { replicaId: -1, topics })).topics[0]!
+    await expect.poll(async () => errorName((await list()).partitions[0]!.errorCode)).toBe('NONE')
   }
 
   /** A client may ask any broker, and one that lags would tell it that the topic is missing. */
