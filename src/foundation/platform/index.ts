@@ -28,7 +28,7 @@
  * - Bytes are durable after `sync`, names after `syncDirectory`, and not before: a file handle whose sync failed
  *   fails each later one, since the system has dropped the pages by then.
  * - A directory lock is held by one node at most, also across containers.
- * - No call by path changes a directory that has taken the place of a locked one.
+ * - No call by path begins in a directory that has taken the place of a locked one.
  * - All writes to a socket in one turn of the loop leave in one system call.
  * - Timers and idle workers don't keep the process alive; sockets, listeners, calls and tasks under way do.
  */

@@ -1,5 +1,7 @@
 /** Real processes whose machine changes under them. `test/simulation/cluster/failover/hosts.test.ts` has the cases that need no real system. */
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import {
@@ -22,6 +24,26 @@ function mountOver(path: string) {
   for (const name of ['.lock', 'meta.properties']) writeFileSync(join(path, name), 'of the volume')
   return () => readdirSync(path).map((name) => `${name} ${readFileSync(join(path, name))}`)
 }
+
+/** A node saves the marks of new partitions in the background, and a call that is under way during `mountOver` can reach the volume. */
+function untilMarksAreSaved(directory: string, topic: string, partitionCount: number) {
+  const lines = () => readFileSync(join(directory, 'replica-marks-checkpoint'), 'utf8').split('\n')
+  const savedCount = () => lines().filter((line) => line.startsWith(`${topic} `)).length
+  return until(() => savedCount() === partitionCount, `the marks of ${topic} are saved`)
+}
+
+/** Keeps all threads of the pool busy with opening a pipe, until the returned function is called. */
+function holdThreadPool(directory: string) {
+  const pipe = join(directory, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  const readers = Array.from({ length: Number(process.env.UV_THREADPOOL_SIZE ?? 4) }, () => open(pipe, 'r'))
+  return async () => {
+    const writer = openSync(pipe, 'w')
+    for (const reader of readers) await (await reader).close()
+    closeSync(writer)
+  }
+}
+
 const untouched = ['.lock of the volume', 'meta.properties of the volume']
 const replacedText = 'is no longer the directory that the node locked'
 
@@ -51,13 +73,32 @@ describe.skipIf(process.platform === 'win32')('a directory that takes the place 
     expect(volume()).toEqual(untouched)
   })
 
+  test('is named as the cause when a call fails that was under way', async () => {
+    await using folder = await temporaryFolder()
+    const { files } = createRealPlatform()
+    const data = join(folder.path, 'data')
+    const file = join(data, 'orders-0', 'partition.metadata')
+    mkdirSync(join(data, 'orders-0'), { recursive: true })
+    writeFileSync(file, '')
+    const lock = await files.lockDirectory(data)
+    const releasePool = holdThreadPool(folder.path)
+    const calls = Promise.allSettled([files.open(`${file}.tmp`, 'create'), files.rename(file, `${file}.old`)])
+    mountOver(data)
+    await releasePool()
+    const refused = { reason: { message: expect.stringContaining(replacedText) } }
+    expect(await calls).toMatchObject([refused, refused])
+    await lock.release()
+  })
+
   test('goes offline, and stops the node if it is the metadata directory', async () => {
     await using folder = await temporaryFolder()
     const [first, second] = [join(folder.path, 'first'), join(folder.path, 'second')]
     await using broker = await BrokerProcess.start({ folder: `${first},${second}`, args: ['--topic', 'orders:4'] })
+    await untilMarksAreSaved(second, 'orders', 2)
     const secondVolume = mountOver(second)
     await broker.program.until(({ stdout }) => stdout.includes('log directory is offline'), 'it is offline')
     expect(await rookeryInProcess('topics', 'create', 'more', '-b', broker.bootstrapServers)).toMatchObject({ code: 0 })
+    await untilMarksAreSaved(first, 'more', 1)
     const firstVolume = mountOver(first)
     expect(await broker.program.ended()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(replacedText) })
     expect([firstVolume(), secondVolume()]).toEqual([untouched, untouched])

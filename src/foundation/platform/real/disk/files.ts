@@ -183,7 +183,7 @@ export class RealFiles implements Files {
 
   async #makeOne(folder: string, path: string): Promise<void> {
     try {
-      await call('make directory', path, (done) => fs.mkdir(guarded('make directory', folder), directoryMode, done))
+      await guardedCall('make directory', path, (done) => fs.mkdir(folder, directoryMode, done))
     } catch (error) {
       const isThere = error instanceof FileError && error.systemCode === 'EEXIST'
       if (!isThere || (await this.stat(folder))?.kind !== 'directory') throw error
@@ -191,9 +191,7 @@ export class RealFiles implements Files {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return retryingWhileBusy(() =>
-      call('rename', from, (done) => fs.rename(guarded('rename', from), guarded('rename', to), done)),
-    )
+    return retryingWhileBusy(() => guardedCall('rename', from, (done) => fs.rename(from, guarded('rename', to), done)))
   }
 
   renameSync(from: string, to: string): void {
@@ -207,15 +205,15 @@ export class RealFiles implements Files {
   remove(path: string): Promise<void> {
     // Every replaced file comes here for a leftover that is mostly missing, and an error costs a stack trace.
     return retryingWhileBusy(() =>
-      call('remove', path, (done) =>
-        fs.unlink(guarded('remove', path), (error) => done(isMissingCode(error?.code) ? null : error)),
+      guardedCall('remove', path, (done) =>
+        fs.unlink(path, (error) => done(isMissingCode(error?.code) ? null : error)),
       ),
     )
   }
 
   async removeDirectory(path: string): Promise<void> {
     try {
-      await retryingWhileBusy(() => call('remove', path, (done) => fs.rmdir(guarded('remove', path), done)))
+      await retryingWhileBusy(() => guardedCall('remove', path, (done) => fs.rmdir(path, done)))
     } catch (error) {
       if (!isMissing(error) && !(error instanceof FileError && error.systemCode === 'ENOTEMPTY')) throw error
     }
@@ -223,7 +221,7 @@ export class RealFiles implements Files {
 
   removeTree(path: string): Promise<void> {
     return retryingWhileBusy(() =>
-      call('remove', path, (done) => fs.rm(guarded('remove', path), { recursive: true, force: true }, done)),
+      guardedCall('remove', path, (done) => fs.rm(path, { recursive: true, force: true }, done)),
     )
   }
 
@@ -261,7 +259,7 @@ export class RealFiles implements Files {
 
 /** Opens a file, retrying while it is busy, or the process or system is at its open-file limit. */
 function openSoon(operation: string, path: string, flags: number): Promise<number> {
-  const open = () => call<number>(operation, path, (done) => fs.open(guarded(operation, path), flags, fileMode, done))
+  const open = () => guardedCall<number>(operation, path, (done) => fs.open(path, flags, fileMode, done))
   return retryingWhileBusy(open, (error) => isOutOfFiles(error) || isBusy(error))
 }
 
@@ -430,18 +428,29 @@ interface WasmMemories {
   readonly Memory: new (pages: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer }
 }
 
+type Start<T> = (done: (error: NodeJS.ErrnoException | null, result?: T) => void) => void
+
 /** A call of node:fs as a promise that rejects with a `FileError`. */
-function call<T = void>(
-  operation: string,
-  path: string,
-  start: (done: (error: NodeJS.ErrnoException | null, result?: T) => void) => void,
-): Promise<T> {
+function call<T = void>(operation: string, path: string, start: Start<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     start((error, result) => {
       // On success Node passes null, and Deno undefined.
       if (error) reject(failure(operation, path, error))
       else resolve(result as T)
     })
+  })
+}
+
+/** A `call` that is refused in a directory that has taken the place of a locked one. */
+function guardedCall<T = void>(operation: string, path: string, start: Start<T>): Promise<T> {
+  const called = call<T>(operation, path, (done) => {
+    guarded(operation, path)
+    start(done)
+  })
+  return called.catch((error: unknown) => {
+    // If the directory was replaced while the call waited for a thread, the system only says that a file is missing.
+    if (isMissing(error)) checkLockedPath(operation, path)
+    throw error
   })
 }
 

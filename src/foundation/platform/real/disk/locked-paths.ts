@@ -2,6 +2,10 @@
  * Notices when a path no longer leads to the directory that was locked there: a late volume was mounted over it, or it was
  * unmounted, renamed or removed. Open files still belong to the locked directory, but a call by path would reach another.
  * A file that is replaced there can destroy a node's real data.
+ *
+ * The check and the call are two steps, because Node and LevelDB have no calls relative to an open directory, such as `openat`.
+ * So a call that waits in the thread pool during the mount still gets through. The steps after it are refused, so
+ * `replaceFile` can leave its temporary file there, but cannot rename it.
  */
 import { closeSync, fstatSync, openSync, type Stats, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
