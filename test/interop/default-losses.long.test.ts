@@ -147,13 +147,13 @@ class Node implements AsyncDisposable {
 }
 
 const withKafkajs =
-  (fromBeginning = false): OpenReader =>
+  ({ fromBeginning = false, mayRestart = false } = {}): OpenReader =>
   async (node, topic) => {
     const consumer = node.client.consumer({ groupId: topic, maxWaitTimeInMs: 100 })
     const values: string[] = []
     let hasFailed = false
-    consumer.on(consumer.events.CRASH, () => {
-      hasFailed = true
+    consumer.on(consumer.events.CRASH, ({ payload }) => {
+      hasFailed ||= !(mayRestart && payload.restart)
     })
     await consumer.subscribe({ topic, fromBeginning })
     await consumer.run({ eachMessage: async ({ message }) => void values.push(`${message.value}`) })
@@ -293,7 +293,7 @@ const omitted =
     const sent = await node.send(topic, 20, { timestamp: eightDaysAgo() })
     await node.replaceSettings(topic, { 'max.message.bytes': 2_000_000 })
     await node.passRetention(topic)
-    return hasAll(await visit(node, topic, { open: withKafkajs(true) }), sent)
+    return hasAll(await visit(node, topic, { open: withKafkajs({ fromBeginning: true }) }), sent)
   }
 
 /** 40 records in four segments. */
@@ -303,7 +303,7 @@ const onDisk =
     await node.create(topic, 1, { 'segment.bytes': 1 << 20 })
     const sent = await node.send(topic, 40, { size: 100_000 })
     await node.restart(how, topic, (paths) => harm(paths, sent))
-    const reading = visit(node, topic, { open: withKafkajs(true) })
+    const reading = visit(node, topic, { open: withKafkajs({ fromBeginning: true }) })
     return await reading.then(
       (reader) => hasAll(reader, sent),
       // The partition is offline, and kafkajs gets no offsets to start from.
@@ -346,7 +346,7 @@ const traps: Record<string, Trap> = {
     const sending = node.send(topic, 20, { timestamp: `${Math.floor(Date.now() / 1000)}` })
     if (await isRefused(sending)) return true
     await node.passRetention(topic)
-    return hasAll(await visit(node, topic, { open: withKafkajs(true) }), await sending)
+    return hasAll(await visit(node, topic, { open: withKafkajs({ fromBeginning: true }) }), await sending)
   },
   async 'A group is away for 8 days'(node) {
     const { brokers } = await node.admin((admin) => admin.describeCluster())
@@ -391,7 +391,8 @@ const traps: Record<string, Trap> = {
     await visit(node, topic)
     const sent = await node.send(topic, 20)
     if (await isRefused(node.admin((admin) => admin.deleteTopics({ topics: [offsetsTopic] })))) return true
-    return hasAll(await visit(node, topic), sent)
+    // The reader may crash while the coordinator goes and comes back. It starts again by itself, and has reported no loss.
+    return hasAll(await visit(node, topic, { open: withKafkajs({ mayRestart: true }) }), sent)
   },
 }
 
