@@ -70,9 +70,8 @@ export class GroupStart {
     const [deleted] = await deletionMarksOf(this.#cluster, [group], this.#unreadIn(offsets))
     if (deleted !== undefined)
       throw fromRequired(`Group ${group} was deleted, and ${deleted.topic} still has records that it had finished`)
-    // A group that reads other topics has the setting from its own workers, and nobody has chosen it for a further topic.
-    if (offsets.length === 0 && this.#settings.offsetReset?.source === 'group') return
-    const finished = await findFinished(this.#cluster, group, await this.#partitionsOf(this.#unreadIn(offsets)))
+    const unchosen = this.#unreadIn(offsets).filter((topic) => !this.#isStartChosenFor(topic, offsets))
+    const finished = await findFinished(this.#cluster, group, await this.#partitionsOf(unchosen))
     if (finished === undefined) return
     throw fromRequired(
       `Group ${group} is new to ${finished.topic}, which still has records that group ${finished.groupId} has finished`,
@@ -183,6 +182,15 @@ export class GroupStart {
 
   get #usual(): 'earliest' | undefined {
     return usualStartOf(this.#settings.offsetReset)
+  }
+
+  /**
+   * A group that reads other topics has the setting from its own workers, and nobody has chosen it for a further topic.
+   * Once a member has joined with a topic, the group lists its partitions, at first without start offsets.
+   */
+  #isStartChosenFor(topic: string, offsets: readonly ShareOffset[]): boolean {
+    if (this.#settings.offsetReset?.source !== 'group') return false
+    return offsets.length === 0 || offsets.some((each) => each.topic === topic)
   }
 
   async #noteLastRecords(offsets: readonly ShareOffset[]): Promise<void> {

@@ -89,6 +89,22 @@ test('ten first workers that start together on a backlog all start', async () =>
   expect(await lag()).toBe(0)
 })
 
+test("workers that start together all follow the operator's start, although another group has finished the jobs", async () => {
+  const { run, simulation, platform, target, queue, configure, start } = await setUpTracked()
+  await run(queue.add('done'))
+  await start(() => undefined, { group: 'other' })
+  await simulation.runFor(2000)
+  await configure('share.auto.offset.reset', 'earliest')
+  const values: unknown[] = []
+  const options = { ...target, group: 'workers' }
+  const starting = Array.from({ length: 50 }, (_, index) =>
+    sleep(platform.timers, 4 * index).then(() => workOn(platform, options, (job) => void values.push(job.json()))),
+  )
+  await run(Promise.all(starting))
+  await simulation.runFor(2000)
+  expect(values).toEqual(['done'])
+})
+
 test.each([
   ['latest', undefined, ['sms']],
   ['earliest', 'latest', ['jobs']],
