@@ -26,7 +26,9 @@ describe.runIf(process.platform === 'linux')('a port is reserved', () => {
     onTestFinished(() => timers.mockRestore())
     const reserved = await reservePort()
     onTestFinished(() => reserved?.release())
-    expect(timers.mock.lastCall![1]).toBeLessThan(500)
+    // One wait for each address. Other code of this process may set timers too.
+    const waits = timers.mock.calls.filter(([callback]) => callback.name === 'giveUp')
+    expect(waits.map(([, ms]) => ms! < 500)).toEqual([true, true])
     expect(reserved).toBeDefined()
     expect(dropped.filter(({ destroyed }) => !destroyed)).toEqual([])
   })
