@@ -49,13 +49,15 @@ export async function forEachGroup(
   read: (groupId: string, hasMembers: boolean) => Promise<void>,
   onListed?: (groupIds: readonly string[]) => Promise<void>,
 ): Promise<void> {
-  const leaderless = new Set<string>()
-  const groups =
-    listing?.groups ?? (await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.add(partition))))
-  for (const partition of leaderless) onLeaderless?.(partition)
+  let isComplete = listing?.isComplete ?? true
+  const noteLeaderless = (partition: string): void => {
+    isComplete = false
+    onLeaderless?.(partition)
+  }
+  const groups = listing?.groups ?? (await listAllGroups(cluster, onLeaderless && noteLeaderless))
   const isOfKind = ({ protocolType }: GroupListing) => (protocolType === 'share') === (kind === 'share')
   const listed = new Map(groups.filter(isOfKind).map((group) => [group.groupId, group]))
-  const unlisted = new Set((listing?.isComplete ?? leaderless.size === 0) ? knownIds : [])
+  const unlisted = new Set(isComplete ? knownIds : [])
   if (unlisted.size > 0) for (const { groupId } of groups) unlisted.delete(groupId)
   await onListed?.([...listed.keys()])
   await forEachBounded([...listed.keys(), ...unlisted], maxConcurrentGroups, async (groupId) => {
