@@ -185,8 +185,9 @@ export class GroupStart {
   }
 
   /**
-   * A group that reads other topics has the setting from its own workers, and nobody has chosen it for a further topic.
-   * Once a member has joined with a topic, the group lists its partitions, at first without start offsets.
+   * True if the group's own `share.auto.offset.reset` was set for this topic: the group lists no partitions yet, or it lists
+   * this topic's, as it does from the first join, before they have start offsets. If it lists only other topics, the setting
+   * came from their workers, and says nothing about this one.
    */
   #isStartChosenFor(topic: string, offsets: readonly ShareOffset[]): boolean {
     if (this.#settings.offsetReset?.source !== 'group') return false
