@@ -25,15 +25,7 @@ import {
   type MetadataImage,
   snapshotRecords,
 } from '../../../control-plane/metadata/index.ts'
-import {
-  allFinished,
-  asBuffer,
-  assert,
-  messageOf,
-  type Remote,
-  RookeryError,
-  type Uuid,
-} from '../../../foundation/base/index.ts'
+import { allFinished, asBuffer, assert, type Remote, RookeryError, type Uuid } from '../../../foundation/base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../../foundation/config/index.ts'
 import type { LoopScheduler } from '../../../foundation/network/index.ts'
 import type { Clock, GroupThread, Platform, ThreadGroups } from '../../../foundation/platform/index.ts'
@@ -302,7 +294,7 @@ export class DataThreads implements NodeThreads {
   }
 
   #onEnd(index: number, cause: Error | undefined): void {
-    const reason = cause === undefined ? '' : `: ${messageOf(cause)}`
+    const reason = cause === undefined ? '' : `: ${cause.stack ?? cause.message}`
     const error = new DataThreadError(`Data thread ${index} has ended${reason}`, { cause })
     this.loop.channels[index]!.end(error)
     if (this.#isStopping) return

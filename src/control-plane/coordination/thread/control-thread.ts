@@ -86,7 +86,9 @@ export class ControlThread implements ControlPlane {
 
   #onEnd(cause: Error | undefined): void {
     const wasStopped = this.#ended !== undefined
-    this.#ended ??= new CoordinationError('stopped', 'The control plane thread of this node exited', { cause })
+    // Only a bug ends the thread with an error, so the message has its stack.
+    const reason = cause === undefined ? '' : `: ${cause.stack ?? cause.message}`
+    this.#ended ??= new CoordinationError('stopped', `The control plane thread of this node exited${reason}`, { cause })
     this.#channel.end(this.#ended)
     if (!wasStopped) this.#quorum?.end(this.#ended)
   }

@@ -111,7 +111,7 @@ test('a directory keeps all acknowledged records through SIGKILL at 4 threads, S
 })
 
 test.each([
-  ['exception', 'Data thread 2 has ended: Injected fault'],
+  ['exception', 'Data thread 2 has ended: Error: Injected fault\n    at '],
   ['exit', 'Data thread 2 has ended'],
 ])('a data thread that ends by an %s stops the node with an error, and loses no record', async (way, message) => {
   await using directory = await temporaryFolder()
