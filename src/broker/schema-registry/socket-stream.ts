@@ -26,9 +26,11 @@ export class SocketStream extends Duplex {
   }
 
   override _writev(writes: readonly { readonly chunk: Buffer }[], done: () => void): void {
+    // Written at once, because Node destroys the stream right after its own response to a malformed request.
     this.socket.write(
       writes.map(({ chunk }) => chunk),
       () => done(),
+      true,
     )
   }
 

@@ -1,3 +1,4 @@
+import { connect } from 'node:net'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../../src/index.ts'
 import { avroRecord, RegistryClient } from '../../../support/schemas/registry.ts'
@@ -375,6 +376,18 @@ test('a page of another site is rejected, and any host name is accepted', async 
   const withHeaders = (headers: Record<string, string>) => new RegistryClient(broker.schemaRegistryUrl, { headers })
   expect(await withHeaders({ origin: 'https://example.org' }).error(register, avroRecord('a'))).toMatch(/^40301 /)
   expect(await withHeaders({ host: 'schema-registry:8081' }).call('GET /subjects')).toEqual([])
+})
+
+test.each([
+  [400, 'is not HTTP/1.1', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'],
+  [431, 'has too large headers', `GET /subjects HTTP/1.1\r\nHost: r\r\nCookie: ${'x'.repeat(20_000)}\r\n\r\n`],
+])('the status %i reaches a client whose request %s', async (status, _what, request) => {
+  const { hostname, port } = new URL(broker.schemaRegistryUrl!)
+  let received = ''
+  const socket = connect(Number(port), hostname).on('error', () => undefined)
+  socket.on('data', (chunk) => (received += chunk)).write(request)
+  await new Promise((closed) => socket.once('close', closed))
+  expect(received).toContain(`HTTP/1.1 ${status} `)
 })
 
 /** Sends the headers of a page that calls its own site. */
