@@ -5,11 +5,16 @@ import type { MemoryLimits } from '../ports.ts'
 import { isNode } from './runtime.ts'
 
 const mebibyte = 1024 * 1024
-/** V8's limit includes the young generation, which holds no state. By default it has at most this size and share. */
+/**
+ * V8's limit includes the young generation, which holds no state. That has two semi-spaces, and a third of the same size for
+ * large objects. By default each has this share of the memory, up to this size.
+ */
+const semiSpaceCount = 3
+const semiSpaceShare = 1 / 128
+const maxSemiSpaceMb = 32
+/** V8 splits a `--max-heap-size` in another way, which gives the young generation at most this size and share of it. */
 const maxYoungBytes = 192 * mebibyte
 const maxYoungShare = 0.086
-/** The young generation has two semi-spaces, and a third of the same size for large objects. */
-const semiSpaceCount = 3
 
 /** V8 derives the heap's limit from the container's, unless an option gives it. */
 export function realMemoryLimits(): MemoryLimits {
@@ -56,8 +61,17 @@ function oldGenerationBytes({ options, heapLimitBytes, memoryBytes, workerOldMb 
   const givenBytes =
     (given('max-old-space-size-percentage') / 100) * memoryBytes || given('max-old-space-size') * mebibyte
   const semiSpaceMb = given('max-semi-space-size')
-  const givenYoungBytes = semiSpaceMb > 0 ? semiSpaceCount * 2 ** Math.ceil(Math.log2(semiSpaceMb)) * mebibyte : 0
+  const givenYoungBytes = semiSpaceMb > 0 ? youngBytesOf(semiSpaceMb) : 0
   if (givenBytes > 0) return Math.min(givenBytes, heapLimitBytes - givenYoungBytes)
-  const youngBytes = givenYoungBytes || Math.min(maxYoungBytes, maxYoungShare * heapLimitBytes)
-  return Math.min(heapLimitBytes - youngBytes, (workerOldMb || Number.POSITIVE_INFINITY) * mebibyte)
+  const usualYoungBytes =
+    given('max-heap-size') > 0
+      ? Math.min(maxYoungBytes, maxYoungShare * heapLimitBytes)
+      : youngBytesOf(Math.min(maxSemiSpaceMb, (semiSpaceShare * memoryBytes) / mebibyte))
+  const oldBytes = heapLimitBytes - (givenYoungBytes || usualYoungBytes)
+  return Math.min(oldBytes, (workerOldMb || Number.POSITIVE_INFINITY) * mebibyte)
+}
+
+/** V8 rounds a semi-space up to a power of two. */
+function youngBytesOf(semiSpaceMb: number): number {
+  return semiSpaceCount * 2 ** Math.ceil(Math.log2(semiSpaceMb)) * mebibyte
 }

@@ -111,9 +111,12 @@ describe('HeapBudget', () => {
 })
 
 test.each([
-  ['', 560, 1024, 484, 484],
+  ['', 536, 1024, 484, 484],
+  ['', 816, 1536, 740, 740],
+  ['--max-heap-size=560', 560, 1024, 484, 484],
+  ['--max-heap-size=4288', 4288, 4096, 4068, 4068],
   ['--max-old-space-size=100 --max_old_space_size=512', 704, 8192, 484, 4068],
-  ['', 4288, 4096, 4068, 4068],
+  ['', 4192, 16_384, 4068, 8164],
   ['--max-semi-space-size=100', 896, 1024, 484, 484],
   ['--max-semi-space-size=16', 304, 512, 228, 228],
   ['--max-old-space-size-percentage=2 --max-old-space-size=8000', 704, 25_600, 484, 12_772],
@@ -124,12 +127,12 @@ test.each([
 })
 
 test('the limits in a worker thread with a small old generation', () => {
-  const limits = memoryLimitsOf({ options: '', heapLimitBytes: 392 * mb, memoryBytes: 8192 * mb, workerOldMb: 200 })
+  const limits = memoryLimitsOf({ options: '', heapLimitBytes: 296 * mb, memoryBytes: 8192 * mb, workerOldMb: 200 })
   expect(limits.threadBytes).toBe(172 * mb)
 })
 
 test('node.memory.bytes lowers the budget and never raises it, and stored state above it still loads', () => {
-  const actual = memoryLimitsOf({ options: '', heapLimitBytes: 4288 * mb, memoryBytes: 16_384 * mb })
+  const actual = memoryLimitsOf({ options: '', heapLimitBytes: 4192 * mb, memoryBytes: 16_384 * mb })
   expect(lowerMemoryLimits(actual, 65_536 * mb)).toMatchObject(actual)
   const budget = new HeapBudget({ memory: lowerMemoryLimits(actual, 1024 * mb), clock: { monotonic: () => 0 } })
   expect(budget.limitBytes).toBeCloseTo(0.7 * 484 * mb)
