@@ -29,6 +29,7 @@ export const releaseCommits = {
   '0.12': '3e3edac4',
   '0.13': '0bc438c3',
   '0.14': 'cc9b4124',
+  '0.15': 'aabd8b5c',
 } as const
 
 export type Release = keyof typeof releaseCommits
