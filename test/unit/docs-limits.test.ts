@@ -13,7 +13,7 @@ const mib = 1024 * 1024
 const constants: Readonly<Record<string, string>> = {
   'Elements in all lists': 'foundation/protocol/encoding/reader.ts maxElements',
   'One string': 'foundation/protocol/encoding/reader.ts maxStringBytes',
-  'Names of over': 'broker/api/limits/long-names.ts maxLongNames',
+  'A name or id': 'foundation/base/json-key.ts maxNameLength',
   'A response,': 'broker/api/limits/request-limits.ts minResponseLimitBytes',
   'Offsets in one commit': 'broker/api/groups/offset-commits.ts maxCommitted',
   'Topics, partitions': 'control-plane/controller/decision.ts maxRecordsPerRequest',

@@ -4,14 +4,21 @@
  */
 export const maxHashedLength = 16_383
 
+/** The limit of a name that a client sends. It leaves room for a prefix below `maxHashedLength`. */
+export const maxNameLength = 16_000
+
 /**
  * A key for a Map in memory, which is equal for values with equal JSON. A long key is replaced by its digest.
  *
- * Use it where the limit on long names in one request is not enough: where a key joins several names, or where the names are
- * stored and so came in many requests.
+ * Use it where a key joins several names.
  */
 export function jsonKeyOf(value: object | string): string {
   const json = JSON.stringify(value)
   // Loaded only here, because the import would cost every start 8 ms.
   return json.length <= maxHashedLength ? json : process.getBuiltinModule('node:crypto').hash('sha256', json)
+}
+
+/** A key for a name that may be longer than `maxNameLength`, because an earlier release has stored it. */
+export function nameKeyOf(name: string): string {
+  return name.length <= maxHashedLength ? name : jsonKeyOf(name)
 }

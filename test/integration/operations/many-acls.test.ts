@@ -46,7 +46,7 @@ async function expectRestored(groupIds: readonly string[]) {
 test('a restore brings back over 10,000 ACLs', () => expectRestored(manyIds))
 
 test('a restore brings back hundreds of ACLs with very long names', { tags: 'long' }, () =>
-  expectRestored(range(300).map((i) => `${i}`.padStart(16_001, 'x'))),
+  expectRestored(range(300).map((i) => `${i}`.padStart(15_900, 'x'))),
 )
 
 test('a mirror copies over 10,000 ACLs, and one command deletes them', async () => {

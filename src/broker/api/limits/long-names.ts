@@ -1,81 +1,68 @@
 /**
- * Bounds the number of very long names in a request.
+ * Refuses very long names in a request.
  *
- * Handlers and coordinators keep names as the keys of Maps. V8 hashes a string of over 16,383 characters by its length alone, so
- * a Map compares such a key with every other key of that length. With 900 names that differ only at their ends, one request held
- * the event loop for 20 s, and the time grows with the square of their number.
- *
- * A comparison ends at the first difference. So names that differ near their beginning cost far less, and have a higher limit.
+ * Handlers and coordinators use names as the keys of Maps. V8 hashes a string of over 16,383 characters by its length alone, and
+ * each lookup leaves it in V8's own table of strings until the next full collection. So each such lookup slows the later ones: one
+ * request with 500 names held the event loop for 7 s, and many small requests add up in the same way.
  */
+import { maxNameLength } from '../../../foundation/base/index.ts'
 import { apis, MalformedRequestError, type Reader } from '../../../foundation/protocol/index.ts'
 
-/** The names of one element count together, because a key may join them. This is below V8's bound to leave room for a prefix. */
-export const longNameLength = 16_000
-const maxLongNames = 2000
-/** Two names begin alike if this many of their first characters are equal. */
-export const alikeLength = 200
-/** The most costly request with this many takes about a second. Rookery's own commands name fewer groups or ids in a request. */
-export const maxAlikeNames = 256
-/** Kafka's tools name all groups of a cluster in these requests, whoever has created them. With 500, a request takes over a second. */
-const groupApis: ReadonlySet<number> = new Set(
-  [
-    apis.FindCoordinator,
-    apis.DescribeGroups,
-    apis.ConsumerGroupDescribe,
-    apis.ShareGroupDescribe,
-    apis.OffsetFetch,
-    apis.DescribeShareGroupOffsets,
-    apis.DeleteGroups,
-  ].map(({ key }) => key),
-)
-const maxAlikeInGroupApis = 500
+/** These fields never become keys, or have a limit of their own. An application may really have long ones. */
+const valueFields = [
+  'value',
+  'committedMetadata',
+  'lastState',
+  'reason',
+  'subscribedTopicRegex',
+  'transactionalIdPattern',
+]
 
-/** These fields never become keys, and an application may really have many long ones. */
-const valueFields: ReadonlySet<string> = new Set(['value', 'committedMetadata', 'lastState', 'reason'])
+/**
+ * A cluster may have stored longer names, and Kafka's tools name all groups in one request, whoever has created them. So the fields
+ * that only read or delete have no limit. Their handlers must not use a name as a key: see `nameKeyOf` and `keyOfId`.
+ */
+const storedNameFields: ReadonlyMap<number, readonly string[]> = new Map([
+  [apis.FindCoordinator.key, ['key', 'coordinatorKeys']],
+  [apis.DescribeGroups.key, ['groups']],
+  [apis.ConsumerGroupDescribe.key, ['groupIds']],
+  [apis.ShareGroupDescribe.key, ['groupIds']],
+  [apis.OffsetFetch.key, ['groupId']],
+  [apis.DescribeShareGroupOffsets.key, ['groupId']],
+  [apis.DeleteGroups.key, ['groupsNames']],
+  [apis.DescribeTransactions.key, ['transactionalIds']],
+  [apis.DescribeConfigs.key, ['resourceName']],
+  [apis.DescribeAcls.key, ['resourceNameFilter', 'principalFilter', 'hostFilter']],
+  [apis.DeleteAcls.key, ['filters']],
+  [apis.DescribeClientQuotas.key, ['match']],
+  [apis.AlterClientQuotas.key, ['entityName']],
+])
 
-/** Throws `MalformedRequestError` if the request that `reader` has read is beyond a limit. */
+/** Throws `MalformedRequestError` if the request that `reader` has read has too long a name. */
 export function checkLongNames(apiKey: number, request: object, { textBytes }: Pick<Reader, 'textBytes'>): void {
-  if (textBytes <= maxAlikeNames * longNameLength) return
-  const elements: string[][] = []
-  collectLongElements(request, elements)
-  if (elements.length > maxLongNames) throw new MalformedRequestError(excessText(maxLongNames))
-  const maxAlike = maxAlikeNamesOf(apiKey)
-  if (elements.length > maxAlike && alikePairCountOf(elements.flat()) > pairCountOf(maxAlike))
-    throw new MalformedRequestError(`${excessText(maxAlike)}, and too many share their first ${alikeLength} characters`)
+  if (textBytes > maxNameLength) checkPart(request, new Set([...valueFields, ...(storedNameFields.get(apiKey) ?? [])]))
 }
 
-export function maxAlikeNamesOf(apiKey: number): number {
-  return groupApis.has(apiKey) ? maxAlikeInGroupApis : maxAlikeNames
+/** Throws `MalformedRequestError`. */
+export function checkNameLength(length: number): void {
+  if (length > maxNameLength)
+    throw new MalformedRequestError(`Message holds a name of ${length} characters, and the limit is ${maxNameLength}`)
 }
 
-function excessText(limit: number): string {
-  return `Message holds more than ${limit} elements whose names have over ${longNameLength} characters`
-}
-
-/** Adds the names of each element to `found`, if they are together longer than `longNameLength`. */
-function collectLongElements(part: unknown, found: string[][]): void {
-  if (typeof part === 'string' && part.length > longNameLength) found.push([part])
+/** The names of one element count together, because a key may join them. */
+function checkPart(part: unknown, exempt: ReadonlySet<string>): void {
+  if (typeof part === 'string') checkNameLength(part.length)
   if (typeof part !== 'object' || part === null || part instanceof Uint8Array) return
   if (Array.isArray(part)) {
-    for (const element of part) collectLongElements(element, found)
+    for (const element of part) checkPart(element, exempt)
     return
   }
-  const names: string[] = []
+  let length = 0
   for (const field in part) {
+    if (exempt.has(field)) continue
     const value = (part as Record<string, unknown>)[field]
-    if (typeof value !== 'string') collectLongElements(value, found)
-    else if (!valueFields.has(field)) names.push(value)
+    if (typeof value === 'string') length += value.length
+    else checkPart(value, exempt)
   }
-  if (names.reduce((sum, { length }) => sum + length, 0) > longNameLength) found.push(names)
-}
-
-/** Counts pairs, because four sets of 128 names that begin alike take about as many comparisons as one set of 256. */
-function alikePairCountOf(names: readonly string[]): number {
-  const longer = names.filter(({ length }) => length > alikeLength)
-  const sets = Map.groupBy(longer, (name) => name.slice(0, alikeLength))
-  return [...sets.values()].reduce((sum, { length }) => sum + pairCountOf(length), 0)
-}
-
-function pairCountOf(nameCount: number): number {
-  return (nameCount * (nameCount - 1)) / 2
+  checkNameLength(length)
 }

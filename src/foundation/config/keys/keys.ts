@@ -1,3 +1,5 @@
+import { maxNameLength } from '../../base/index.ts'
+
 /** Kafka's type of a key, as DescribeConfigs answers it. CLASS is not used by any key declared here. */
 export type KeyType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'PASSWORD'
 
@@ -197,7 +199,7 @@ export function enumOf<const Value extends string>(
   })
 }
 
-/** LIST: elements between commas, none empty and, unless it says so, none twice; the empty text is the empty list. */
+/** LIST: elements between commas, none empty or longer than a name and, unless it says so, none twice; the empty text is the empty list. */
 export function list(name: string, options: ListOptions<readonly string[]>): Key<readonly string[]>
 export function list(name: string, options: ListOptions<readonly string[] | null>): Key<readonly string[] | null>
 export function list(
@@ -210,7 +212,8 @@ export function list(
   const allowed = `a comma-separated list of ${what}${repeats ? '' : ', without duplicates'}`
   return key<readonly string[] | null>(name, 'LIST', options, allowed, (text) => {
     const value = text === '' ? [] : text.split(',').map((element) => element.trim())
-    if (value.includes('') || (!repeats && new Set(value).size !== value.length)) return undefined
+    if (value.some(({ length }) => length === 0 || length > maxNameLength)) return undefined
+    if (!repeats && new Set(value).size !== value.length) return undefined
     const isAlone = value.length === 1 && value[0] === alone
     if (!isAlone && !value.every(isElement)) return undefined
     if (oneOf !== undefined && !value.every((element) => oneOf.includes(element))) return undefined
@@ -233,7 +236,8 @@ export function counts(
       const value = new Map<string, number>()
       for (const pair of text === '' ? [] : text.split(',')) {
         const [, one = '', count = ''] = /^(.+):(\d{1,10})$/.exec(pair.trim()) ?? []
-        if (!names.test(one) || Number(count) >= 2 ** 31 || value.has(one)) return undefined
+        if (one.length > maxNameLength || !names.test(one) || Number(count) >= 2 ** 31 || value.has(one))
+          return undefined
         value.set(one, Number(count))
       }
       return { value, text: [...value].map(([one, count]) => `${one}:${count}`).join(',') }

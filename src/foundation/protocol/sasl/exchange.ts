@@ -1,4 +1,4 @@
-import { RookeryError } from '../../base/index.ts'
+import { maxNameLength, RookeryError } from '../../base/index.ts'
 
 /** A SASL message is malformed or its proof is wrong. The message never holds a secret. */
 export class SaslError extends RookeryError {
@@ -17,6 +17,12 @@ export function crypto(): typeof import('node:crypto') {
 export function isSameSecret(left: Uint8Array | string, right: Uint8Array | string): boolean {
   const digest = (secret: Uint8Array | string) => crypto().createHash('sha256').update(secret).digest()
   return crypto().timingSafeEqual(digest(left), digest(right))
+}
+
+/** Throws `SaslError`. The name is looked up before anybody has logged in, and a longer one would slow all later lookups. */
+export function checkUsername(username: string): void {
+  if (username.length > maxNameLength)
+    throw new SaslError(`Authentication failed: the username has over ${maxNameLength} characters`)
 }
 
 /** Escapes a name for a GS2 header or a SCRAM attribute (RFC 5801). */

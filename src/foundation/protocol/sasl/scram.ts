@@ -4,7 +4,7 @@
  *   client  n,,n=USER,r=NONCE            server  r=LONGER_NONCE,s=SALT,i=ITERATIONS
  *   client  c=biws,r=LONGER_NONCE,p=PROOF    server  v=SIGNATURE
  */
-import { crypto, escapeName, isSameSecret, SaslError, type SaslSend, unescapeName } from './exchange.ts'
+import { checkUsername, crypto, escapeName, isSameSecret, SaslError, type SaslSend, unescapeName } from './exchange.ts'
 
 /** `id` is the mechanism's number in Kafka's protocol and in the metadata. */
 export const scramMechanisms = [
@@ -90,6 +90,7 @@ export class ScramServer {
     if (match === null) throw new SaslError('The first SCRAM message is malformed')
     const [, header = '', authorizationId = '', first = '', username = '', nonce = '', extensions = ''] = match
     this.username = unescapeName(username)
+    checkUsername(this.username)
     this.authorizationId = unescapeName(authorizationId)
     this.isDelegated = extensions.toLowerCase().split(',').includes('tokenauth=true')
     this.#mechanism = mechanism

@@ -120,7 +120,7 @@ describe('/metrics of one node', () => {
   test('reports lag under any group id, and forgets deleted groups and topics', async () => {
     const { node, client, scrape } = await scrapedNode()
     const odd = 'a"} 1\nb\\,c=ü'
-    const long = 'x'.repeat(20_000)
+    const long = 'x'.repeat(15_000)
     await produceBatch(client, 'orders', 0, batchOf(5))
     await produceBatch(client, 'orders', 1, batchOf(9))
     await commit(node, [odd, `${long}1`, `${long}2`], 'orders', [2, 1])

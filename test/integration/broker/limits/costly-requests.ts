@@ -7,9 +7,8 @@
 import type { ServedApi } from '../../../../src/broker/api/api.ts'
 import { auditRules } from '../../../../src/broker/api/audit/rules.ts'
 import { nodeApis } from '../../../../src/broker/api/index.ts'
-import { alikeLength, longNameLength, maxAlikeNamesOf } from '../../../../src/broker/api/limits/long-names.ts'
 import { minResponseLimitBytes } from '../../../../src/broker/api/limits/request-limits.ts'
-import { maxHashedLength } from '../../../../src/foundation/base/json-key.ts'
+import { maxNameLength } from '../../../../src/foundation/base/json-key.ts'
 import type { KafkaClient } from '../../../../src/foundation/network/index.ts'
 import { maxElements } from '../../../../src/foundation/protocol/encoding/reader.ts'
 import type { Field, Fields } from '../../../../src/foundation/protocol/encoding/schema.ts'
@@ -27,7 +26,8 @@ const maxRequestBytes = 96 * 2 ** 20
 const acceptedTextBytes = 14 * 2 ** 20
 const largestIdPattern = '(.?){999}'.repeat(5)
 /** The reason of a refusal must name one of the limits. */
-const limitText = /more than \d+ (elements|bytes)|more elements than its size allows|larger than \d+ characters/
+const limitText =
+  /more than \d+ (elements|bytes)|more elements than its size allows|larger than \d+ characters|a name of \d+ characters/
 
 interface Filling {
   /** Turns the usual value of an element, or of one of its fields, into that of the element with this index. `length` is for strings. */
@@ -38,7 +38,6 @@ interface Filling {
   readonly textBytes?: number
   /** The length of an element's strings together. By default each of them is as long as possible. */
   readonly elementLength?: number
-  maxCountOf?(apiKey: number): number
   /** The list has this many elements, and its parent list is filled with distinct ones. */
   readonly innerCount?: number
   /** True if the element has a field that makes this filling differ from the others. */
@@ -76,25 +75,13 @@ const fillings: Readonly<Record<string, Filling>> = {
   'long strings': {
     vary: (usual, field, index, length) => (isString(field) ? `${index}ā`.padEnd(length - 1, 'x') : usual),
     textBytes: acceptedTextBytes,
-    elementLength: longNameLength,
+    elementLength: maxNameLength,
     suits: isString,
   },
   'long strings in ASCII': {
     vary: alikeUpToTheEnd,
     textBytes: 2 * acceptedTextBytes,
-    elementLength: longNameLength,
-    suits: isString,
-  },
-  'the longest strings, as many as are allowed': {
-    vary: alikeUpToTheEnd,
-    maxCountOf: maxAlikeNamesOf,
-    suits: isString,
-  },
-  'very long strings that differ near their beginning': {
-    vary: (usual, field, index, length) =>
-      isString(field) ? `${index}`.padStart(alikeLength, 'x').padEnd(length, 'x') : usual,
-    textBytes: 2 * acceptedTextBytes,
-    elementLength: maxHashedLength + 10,
+    elementLength: maxNameLength,
     suits: isString,
   },
   // JSON writes this character as six, so a key that is made of JSON is far longer than the name.
@@ -104,7 +91,7 @@ const fillings: Readonly<Record<string, Filling>> = {
     elementLength: 5000,
     suits: isString,
   },
-  // The node refuses so many very long names. It serves the request if the strings are values.
+  // The node refuses such names. It serves the request if the strings are values, or may be stored already.
   'the longest strings in ASCII': { vary: alikeUpToTheEnd, textBytes: 2 * acceptedTextBytes, suits: isString },
   // One character outside Latin-1 doubles the heap of a string.
   'the longest strings in the largest request': {
@@ -204,7 +191,7 @@ export function otherCostlyRequests(): CostlyInput[] {
       title: 'ListGroups: very long filters that begin alike only in lower case',
       async send(node) {
         const caseOf = (i: number) => i.toString(2).replaceAll('0', 'x').replaceAll('1', 'X').padStart(12, 'x')
-        const texts = range(700).map((i) => caseOf(i) + `${i}`.padStart(maxHashedLength, 'x'))
+        const texts = range(700).map((i) => caseOf(i) + `${i}`.padStart(maxNameLength - 12, 'x'))
         const { groups } = await node.client.request(apis.ListGroups, 5, { statesFilter: texts, typesFilter: texts })
         if (groups.length > 0) throw new Error('The filters did not apply')
       },
@@ -403,7 +390,7 @@ function frameOf(
   const excess = (isObject ? 1 + elementCountOf(first, true) : 0) - elementBytes / 8
   const byObjects = excess > 0 ? 65_000 / excess : Number.POSITIVE_INFINITY
   const byBytes = maxRequestBytes / elementBytes
-  return encode(Math.floor(Math.min(byElements, byText, byObjects, byBytes, filling.maxCountOf?.(api.key) ?? byBytes)))
+  return encode(Math.floor(Math.min(byElements, byText, byObjects, byBytes)))
 }
 
 /** The elements of all lists in a value. With `onlyObjects`, numbers are left out. */

@@ -89,9 +89,9 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
   },
   'long-names': {
     edits: [
-      { file: 'src/broker/api/limits/long-names.ts', text: 'maxAlikeNames = 256', without: 'maxAlikeNames = 1e9' },
+      { file: 'src/foundation/base/json-key.ts', text: 'maxNameLength = 16_000', without: 'maxNameLength = 1e9' },
     ],
-    inputs: ['IncrementalAlterConfigs resources: the longest strings in ASCII'],
+    inputs: ['Metadata topics: the longest strings in ASCII'],
     failure: 'slower',
   },
   'long-keys': {
@@ -102,7 +102,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
         without: 'maxHashedLength = 1e9',
       },
     ],
-    inputs: ['console users: stored ACLs with very long principals'],
+    inputs: ['DescribeGroups groups: the longest strings in ASCII'],
     failure: 'slower',
   },
   'values-of-a-body': {

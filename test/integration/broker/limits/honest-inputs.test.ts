@@ -79,16 +79,3 @@ test('100,000 groups are listed and described', { tags: ['long'], timeout: 600_0
   const described = await roomy.client.request(apis.DescribeGroups, 5, { groups })
   expect(described.groups.filter(({ groupState }) => groupState === 'Empty')).toHaveLength(groups.length)
 })
-
-test('groups with very long ids, which one client has stored, do not keep an operator from listing all', async () => {
-  const ids = range(300).map((i) => `${i}`.padStart(16_001, 'x'))
-  await makeMany(ids.length, 10, (i) => commit(client, ids[i]!, 1))
-  const args = ['groups', 'list', '--json', '-b', node.process.bootstrapServers]
-  const { exitCode, stdout, stderr } = await runProgram(process.execPath, [...node.command, ...args])
-  expect(exitCode, stderr).toBe(0)
-  expect(ids.filter((id) => !stdout.includes(`"${id}"`))).toHaveLength(0)
-
-  // `kafka-consumer-groups.sh --all-groups` names all groups in one request.
-  const { groups } = await client.request(apis.DescribeGroups, 5, { groups: ids })
-  expect(groups.filter(({ groupState }) => groupState === 'Empty')).toHaveLength(ids.length)
-})

@@ -47,7 +47,7 @@ test('a flood of groups is refused and named, others go on, and the memory retur
   expect((count * 22_000) / mb).toBeGreaterThan(0.6 * 132)
 
   const joins = [make.joinClassic, make.joinConsumer, make.joinShare]
-  const name = (i: number) => `new-${i}-`.padEnd(30_000, 'x')
+  const name = (i: number) => `new-${i}-`.padEnd(15_000, 'x')
   for (const [i, join] of joins.entries()) expect(await join(flooder, name(i))).toBe(POLICY_VIOLATION)
   expect([await make.commit(flooder, 'existing', 6), await make.joinClassic(flooder, 'existing')]).toEqual([NONE, NONE])
   for (const [i, join] of joins.entries()) expect(await join(broker.client, `service-${i}`)).toBe(NONE)

@@ -159,14 +159,14 @@ describe('before the login', () => {
   test('a large frame is refused by its length; after the login it is served', async () => {
     await using broker = await listen()
     const body = {
-      topics: ['a', 'b'].map((letter) => ({ name: letter.repeat(20_000) })),
+      topics: ['a', 'b', 'c'].map((letter) => ({ name: letter.repeat(15_000) })),
       allowAutoTopicCreation: false,
     }
     using wire = new LoginWire(broker.port)
     expect(await wire.exchange(requestFrame(apis.Metadata, 5, body).subarray(0, 4))).toBeUndefined()
     expect(broker.warnings[0]?.reason).toContain('sasl.server.max.receive.size=32768')
     using client = await connectAs(broker.address, app)
-    expect((await client.request(apis.Metadata, 5, body)).topics).toHaveLength(2)
+    expect((await client.request(apis.Metadata, 5, body)).topics).toHaveLength(3)
   })
 
   test('ApiVersions is answered only a few times', async () => {
