@@ -107,7 +107,7 @@ test('the tarball has the compiled sources, the documents, the proto and Prometh
     'package.json',
   ]
   const rules = ['alerts', 'confluent', 'jvm', 'strimzi-jmx'].map((name) => `rules/${name}.yml`)
-  const prometheus = ['prometheus.yml', 'kubernetes.yml', 'pod-monitor.yaml', ...rules].map(
+  const prometheus = ['prometheus.yml', 'kubernetes.yml', 'pod-monitor.yaml', 'failover-dashboard.json', ...rules].map(
     (name) => `docker/prometheus/${name}`,
   )
   expect(others.sort()).toEqual([...documents, ...prometheus, 'proto/node.proto'].sort())

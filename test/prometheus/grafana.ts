@@ -23,6 +23,7 @@ interface Variable {
 export async function dashboardExpressions(path: string, prometheus: Prometheus): Promise<string[]> {
   const dashboard = JSON.parse(await readFile(path, 'utf8')) as Panel & { templating: { list: Variable[] } }
   const chosen = new Map<string, { readonly first: string; readonly all: string }>()
+  chosen.set('__rate_interval', { first: '1m', all: '1m' })
   const fill = (text: string): string =>
     // An exact match works with a single value only.
     text.replace(/(=")?\$(?:\{(\w+)\}|(\w+))/g, (whole, exact?: string, braced?: string, bare?: string) => {

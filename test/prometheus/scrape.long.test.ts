@@ -5,14 +5,14 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { apis } from '../../src/foundation/protocol/index.ts'
 import { manifestsOf } from '../platforms/docker-files.ts'
-import { root } from '../support/manual/readme.ts'
+import { readmeExample, root } from '../support/manual/readme.ts'
 import { ClusterProcesses } from '../support/processes/cluster-processes.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { createAuthority } from '../support/security/certificates.ts'
 import { broker, controller, dashboardSeries, strimzi } from './dashboard-series.ts'
 import { dashboardExpressions } from './grafana.ts'
-import { type Labels, metricsOf, type Prometheus, readShipped, startPrometheus } from './server.ts'
+import { type Labels, metricsOf, type Prometheus, readShipped, shippedFolder, startPrometheus } from './server.ts'
 
 /** A folder with the dashboards' own files, whose expressions then run too. */
 const dashboardFolder = process.env.ROOKERY_DASHBOARDS
@@ -195,6 +195,12 @@ describeWithPeer('prometheus', 'Prometheus with the shipped files, on three node
       'ALERTS{alertname="RookeryBrokerFenced"}': 1,
       'ALERTS{alertname="RookeryUnderReplicated"}': 1,
       [`count(${alerts})`]: 3,
+    })
+    const expressions = await dashboardExpressions(join(shippedFolder, 'failover-dashboard.json'), prometheus)
+    await eventually(async () => {
+      expect(await withoutData(expressions)).toEqual([])
+      for (const query of [expressions[0]!, readmeExample('runbook-elections', '')])
+        expect((await prometheus.query(query)).map(({ labels }) => labels.cause)).toContain('broker-crashed')
     })
   })
 })

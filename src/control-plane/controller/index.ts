@@ -36,6 +36,7 @@
  *   for the reports of all registered replicas.
  * - A replica is dropped from a partition only while another is in sync and can lead (`PartitionRules.hasLiveCopy`).
  * - A broker that is fenced leads nothing. A new run of a broker never leads in an earlier leader epoch.
+ * - A decision that changes a leader names its cause, and `loop/leader-changes.ts` logs and counts the change.
  * - Every answer, even to a read, waits until the records it depends on are stored.
  *
  * Everything runs on the event loop of the active controller, called by `control-plane/coordination/`. A decision takes time in
@@ -60,6 +61,7 @@ export { ControllerActivation } from './controller-activation.ts'
 export type { ConfigRules, ControllerSettings } from './decision.ts'
 export { maxRecordsPerRequest } from './decision.ts'
 export { alterPartition } from './elections/alter-partition.ts'
+export type { LeaderChangeCause } from './elections/causes.ts'
 export { balanceLeaders, electLeaders, electMissingLeaders, electUncleanLeaders } from './elections/election.ts'
 export { ReplicaReports } from './elections/known-reports.ts'
 export { isActive } from './elections/partition-change.ts'
@@ -67,6 +69,7 @@ export { reportReplicas } from './elections/replica-reports.ts'
 export { encodeReport } from './elections/report-codec.ts'
 export { updateFeatures } from './features.ts'
 export { type ControllerAnswer, ControllerLoop } from './loop/controller-loop.ts'
+export { declareElectionMetrics } from './loop/leader-changes.ts'
 export type { AppendOutcome, RecordSink } from './loop/record-sink.ts'
 export { type Placement, placePartitions } from './placement/placement.ts'
 export { alterPartitionReassignments, listPartitionReassignments } from './placement/reassignment.ts'

@@ -207,6 +207,8 @@ export interface BrokerHeartbeat extends BrokerRun {
   readonly wantShutdown: boolean
   /** Log directories that failed since the broker started; none when absent. */
   readonly offlineLogDirs?: readonly Uuid[]
+  /** The offline directories that only lack space. Absent up to 0.15. */
+  readonly fullLogDirs?: readonly Uuid[]
   /** The broker asks to step back. */
   readonly trouble?: Trouble
   /** Set from half the limit of a trouble on, so that a cause which all brokers share is known before one steps back. */

@@ -7,7 +7,7 @@ export type ReportedLog =
   /** No part of the log can be read. Its length is unknown, whatever its checkpoint `highWatermark` says. */
   | { readonly state: 'unreadable'; readonly highWatermark: Offset }
   /** The log cannot be opened or written now, for example because its disk has failed. It has lost nothing. */
-  | { readonly state: 'offline' }
+  | { readonly state: 'offline'; readonly cause?: 'full-disk' | 'stalled-disk' }
   /** The log has a leader epoch that the metadata has not reached, so the metadata was restored from a copy. */
   | { readonly state: 'newer-than-metadata'; readonly newestEpoch: LeaderEpoch }
 

@@ -1,6 +1,7 @@
 import type { Uuid } from '../../foundation/base/index.ts'
 import type { Clock, Random, Timers } from '../../foundation/platform/index.ts'
 import type { Metrics } from '../../foundation/telemetry/index.ts'
+import type { RoleCause } from './core/events.ts'
 import type { TransferRefusal } from './core/outcomes.ts'
 import type { LogIndex, Membership, NodeId, RaftConfig, Role, Term } from './core/types.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
@@ -112,4 +113,8 @@ export type ProposeNowResult =
 export interface Leadership {
   readonly isLeader: boolean
   readonly term: Term
+  /** The reason why the previous leader was given up, or why this node leads no longer. */
+  readonly cause: RoleCause | 'stopped' | 'failed'
+  /** For a new leader: the last leader that it has known since its start. */
+  readonly previousId?: NodeId | undefined
 }

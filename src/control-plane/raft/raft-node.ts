@@ -33,6 +33,7 @@ import {
   type Term,
   type Voter,
 } from './core/types.ts'
+import { ElectionLog } from './election-log.ts'
 import type {
   Leadership,
   MemberState,
@@ -78,6 +79,7 @@ export class RaftNode {
   /** The monotonic time of the last warning, by slow voter. */
   readonly #warnedMs = new Map<NodeId, number>()
   readonly #logger: RaftLogger
+  readonly #electionLog: ElectionLog
   readonly #probe: RaftProbe | undefined
   readonly #tickMs: number
   readonly #keptEntries: number | undefined
@@ -118,6 +120,7 @@ export class RaftNode {
     this.#timers = platform.timers
     this.#clock = platform.clock
     this.#logger = options.logger
+    this.#electionLog = new ElectionLog(options.logger, platform.clock)
     this.#tickMs = tickMs
     const { log, hardState, partialSnapshot } = storage
     this.#config = { ...defaultRaftConfig, ...options.config }
@@ -138,6 +141,7 @@ export class RaftNode {
       send: (message) => transport?.send(message),
       onChange: () => this.#guard(() => this.#tell(this.#stallListeners, undefined)),
       onSlow: () => this.#warnOfSlowVoter(id),
+      onResign: () => this.#logger.warn({ cause: 'stalled-disk' }, 'controller resigns'),
     })
     this.#core.setContacts(options.contacts ?? [])
     this.#appliedIndex = log.snapshot.index
@@ -350,13 +354,13 @@ export class RaftNode {
   }
 
   /**
-   * Reports that `leader` crashed. If it is the current leader, this node drops stickiness and campaigns soon. See
+   * Reports that `leader` is gone. If it is the current leader, this node drops stickiness and campaigns soon. See
    * `RaftReceiver.onCrashed`, which does the same.
    */
-  forgetLeader(leader: NodeId): void {
+  forgetLeader(leader: NodeId, cause?: 'leader-crashed' | 'leader-silent'): void {
     this.#enqueue(() => {
       this.#core.reportUnreachable(leader)
-      this.#core.forgetLeader(leader)
+      this.#core.forgetLeader(leader, cause)
     })
   }
 
@@ -480,6 +484,7 @@ export class RaftNode {
       while (this.#lifecycle === 'running') {
         this.#takeInput()
         this.#driveVoterChange()
+        for (const event of this.#core.takeEvents()) this.#electionLog.write(event)
         const ready = this.#core.ready()
         if (ready === undefined) {
           this.#driveHandover()
@@ -544,13 +549,10 @@ export class RaftNode {
   #finish(ready: Ready): void {
     if (ready.membership !== undefined) this.#transport?.setMembership(ready.membership)
     if (!ready.sendsFirst) this.#send(ready)
-    if (ready.softState !== undefined) {
-      const { term } = this.#core
-      this.#logger.info({ term, ...ready.softState }, 'raft role changed')
-      this.#tell(this.#leaderListeners, ready.softState.leaderId)
-    }
+    if (ready.softState !== undefined) this.#tell(this.#leaderListeners, ready.softState.leaderId)
     const { role, term } = this.#core
-    if (this.#announcedTerm !== null && (role !== 'leader' || term !== this.#announcedTerm)) this.#endLeadership()
+    if (this.#announcedTerm !== null && (role !== 'leader' || term !== this.#announcedTerm))
+      this.#endLeadership(this.#core.lostLeader!.cause)
     if (role !== 'leader') this.#settleAll('leadership-lost')
     if (ready.snapshot !== undefined) {
       this.#appliedIndex = ready.snapshot.index
@@ -609,14 +611,15 @@ export class RaftNode {
     }
     if (role === 'leader' && this.#announcedTerm === null && entries.at(-1)!.term === term) {
       this.#announcedTerm = term
-      this.#tell(this.#leadershipListeners, { isLeader: true, term })
+      const { id: previousId, cause = 'no-leader' } = this.#core.lostLeader ?? {}
+      this.#tell(this.#leadershipListeners, { isLeader: true, term, cause, previousId })
     }
   }
 
-  #endLeadership(): void {
+  #endLeadership(cause: Leadership['cause']): void {
     const term = this.#announcedTerm
     this.#announcedTerm = null
-    if (term !== null) this.#tell(this.#leadershipListeners, { isLeader: false, term })
+    if (term !== null) this.#tell(this.#leadershipListeners, { isLeader: false, term, cause })
   }
 
   #settleAll(reason: ProposeRefusal['reason']): void {
@@ -664,7 +667,7 @@ export class RaftNode {
     this.#handover?.result.resolve({ ok: false, reason: 'stopped' })
     this.#handover = undefined
     try {
-      this.#endLeadership()
+      this.#endLeadership(lifecycle === 'stopped' ? 'stopped' : 'failed')
     } catch (error) {
       this.#logger.error({ reason: messageOf(error) }, 'raft leadership listener failed during shutdown')
     }

@@ -18,6 +18,8 @@ interface SlowWriteOptions {
   readonly onChange: () => void
   /** The write has taken an election timeout. */
   readonly onSlow: () => void
+  /** This leader has named a successor. */
+  readonly onResign: () => void
 }
 
 interface Write {
@@ -92,7 +94,9 @@ export class SlowWrite {
       for (const each of core.bareHeartbeats()) send(each)
     if (successor === undefined || write.ticks !== Math.max(successor.sinceTicks + handoverTicks, patientTicks)) return
     const farewell = core.role === 'leader' ? core.farewell(successor.id) : undefined
-    if (farewell !== undefined) send(farewell)
+    if (farewell === undefined) return
+    send(farewell)
+    this.#options.onResign()
   }
 
   /** Returns false if the message is to be dropped. */

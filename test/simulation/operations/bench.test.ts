@@ -79,6 +79,20 @@ test.each([
   expect(isBenchResult(JSON.parse(JSON.stringify(result)))).toBe(true)
 })
 
+test('a broker that lacks processor time is named', async () => {
+  const { bench } = await startStage([1])
+  expect(reportText([{ name: '', result: await bench() }])).not.toContain('lacked')
+  using _ = replacing(LoadWatch, 'report', (report) => ({
+    ...report(),
+    busyShare: 1,
+    throttledShare: 0.7,
+    clientShare: 0.3,
+  }))
+  const result = await bench({ durationMs: 4000 })
+  expect(result.steps.at(-1)!.throttledBrokers).toEqual([1])
+  expect(reportText([{ name: '', result }])).toContain('Broker 1 lacked processor time')
+})
+
 test('a leader that dies shows in the timeline and on the page, and no record is lost', async () => {
   const { bench, nodes, after } = await startStage([1, 2, 3])
   const result = await bench({ rate: 30, durationMs: 15_000, onTopic: () => after(8000, () => nodes.kill([2])) })

@@ -102,8 +102,8 @@ export const clusterMetrics: Sections = {
     ),
     counter(
       'rookery_partition_leader_elections_total',
-      "Changes of a partition's leader by this controller.",
-      onControllers(probed('LeaderElectionsPerSec')),
+      'Partition leaders that this controller has elected, by the cause that it logs.',
+      onControllers(probed('LeaderElectionsPerSec', ['cause'])),
     ),
     summary(
       'kafka_controller_controllereventmanager_eventqueuetimems',

@@ -85,6 +85,8 @@ export class Leadership {
 
   /** The latest run of storage errors, with monotonic times. */
   #errors: { readonly firstMs: number; lastMs: number; count: number } | undefined
+  /** The latest storage error was a write that hangs. */
+  isStalled = false
 
   /** `previous` is set if the replica has led until now. Call `applyImage` next. */
   constructor(leader: Leader, options: LeadershipOptions, image: PartitionImage, previous: Leadership | undefined) {
@@ -170,7 +172,8 @@ export class Leadership {
     return isRecent && count >= failingErrorCount && lastMs - firstMs >= failingMs
   }
 
-  onStorageError(error: Error): void {
+  onStorageError(error: Error, { isStall = false } = {}): void {
+    this.isStalled = isStall
     const wasFailing = this.isFailing
     const nowMs = this.#options.platform.clock.monotonic()
     if (this.#errors === undefined || nowMs - this.#errors.lastMs >= errorPauseMs) {

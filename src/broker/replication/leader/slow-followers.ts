@@ -47,7 +47,7 @@ export interface WatchedLeader {
   readonly highWatermark: Offset
   readonly log: { readonly storedOffset: Offset; readonly disk: Pick<LogDisk, 'isLimit' | 'wasLimitLately'> }
   readonly isThrottledAsLeader: boolean
-  readonly leadership?: { onStorageError(error: Error): void } | undefined
+  readonly leadership?: { onStorageError(error: Error, kind: { isStall: boolean }): void } | undefined
   minInSyncReplicas(): number
   /** Sends the ISR that `inSync` wants to the controller. */
   requestIsr(inSync: InSyncReplicas): void
@@ -322,6 +322,7 @@ export class SlowFollowers {
       if (mark.ageMs < (log.disk.isLimit ? busyDelayFactor : leaderDelayFactor) * this.#options.maxDelayMs) return
       partition.leadership?.onStorageError(
         new Error(`It has not stored records that its followers have had for ${mark.ageMs} ms`),
+        { isStall: true },
       )
     }
   }

@@ -56,6 +56,8 @@ interface Health {
   noRebalanceUntilMs: number
 }
 
+const causes = { disk: 'stalled-disk', unreachable: 'broker-unreachable', clock: 'wrong-clock' } as const
+
 /** A broker vouches for its health only with a heartbeat this recent. A dead follower must not pass for a well one. */
 const freshMs = 1000
 /** Time after a pause of its heartbeats in which a broker's missing fetches are not blamed on their leader. */
@@ -103,7 +105,8 @@ export class StepBacks {
     if (wantFence || wantShutdown || broker.inControlledShutdown || hasFailedDirectory) return undefined
     if (broker.fenced) return this.#maybeHold(image, broker, trouble, nowMs)
     if (trouble === undefined || !this.#areOthersWell(image, broker, trouble, nowMs)) return undefined
-    return this.#maybeGrant(image, heartbeat, trouble, nextIndex, nowMs)
+    const granted = this.#maybeGrant(image, heartbeat, trouble, nextIndex, nowMs)
+    return granted && { ...granted, cause: causes[trouble] }
   }
 
   /** False while leaderships must not return to the broker by themselves. */

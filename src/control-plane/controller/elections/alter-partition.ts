@@ -68,7 +68,7 @@ export function alterPartition(
     if (after.leader === request.brokerId) return stateOf(after)
     return refuse('new-leader-elected', `The reassignment is complete, and broker ${after.leader} is the leader`)
   })
-  return { records, response: { ok: true, results } }
+  return { records, response: { ok: true, results }, cause: 'reassignment' }
 }
 
 function recordOf(rules: PartitionRules, topic: TopicImage, partition: PartitionImage, change: IsrChange) {

@@ -17,6 +17,8 @@ import type { ReadableLog, ReplicaReport, ReportedLog } from '../../metadata/ind
 interface EncodedLog extends Omit<ReadableLog, 'state'> {
   readonly state: 'sound' | 'damaged' | 'offline' | 'ahead'
   readonly meaning?: string
+  /** Text, so that a later release can add causes. */
+  readonly cause?: string
   /** Absent if the length of a damaged log is unknown. */
   readonly lastEndOffset?: Offset
   readonly lastEpoch?: LeaderEpoch
@@ -36,7 +38,7 @@ export const encodedReportShape: Shape = struct(
     highWatermark: whole,
     epochs: arrayOf(struct({ epoch: whole, startOffset: whole })),
   },
-  { meaning: text, lastEndOffset: whole, lastEpoch: whole, missingOffsets: whole },
+  { meaning: text, cause: text, lastEndOffset: whole, lastEpoch: whole, missingOffsets: whole },
 )
 
 const noEpoch = -1 as LeaderEpoch
@@ -64,7 +66,7 @@ function encodeLog(log: ReportedLog): EncodedLog {
     case 'unreadable':
       return { ...nothing, state: 'damaged', highWatermark: Math.max(1, log.highWatermark) }
     case 'offline':
-      return { ...nothing, state: 'offline' }
+      return { ...nothing, state: 'offline', ...(log.cause && { cause: log.cause }) }
     case 'newer-than-metadata':
       return { ...nothing, state: 'offline', epochs: [{ epoch: log.newestEpoch, startOffset: 0 }] }
   }
@@ -83,7 +85,8 @@ function decodeLog(log: EncodedLog): ReportedLog {
   const { state, meaning, endOffset, highWatermark, epochs, lastEndOffset, lastEpoch = noEpoch } = log
   const epoch = epochs.at(-1)?.epoch
   if (state === 'offline') {
-    return epoch === undefined ? { state } : { state: 'newer-than-metadata', newestEpoch: epoch }
+    if (epoch !== undefined) return { state: 'newer-than-metadata', newestEpoch: epoch }
+    return log.cause === 'full-disk' || log.cause === 'stalled-disk' ? { state, cause: log.cause } : { state }
   }
   if (state !== 'damaged') return { state, endOffset, highWatermark, epochs, ...missingOf(log) }
   if (meaning === 'incomplete') return { state: meaning, endOffset, highWatermark, epochs }

@@ -24,6 +24,7 @@ import {
   type MetadataRecord,
 } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerEntry } from '../decision.ts'
+import { decidedLeaderChanges, type LeaderChangeLog, type LeaderChanges } from './leader-changes.ts'
 import type { ControllerProbe } from './probe.ts'
 import type { RecordSink } from './record-sink.ts'
 
@@ -45,6 +46,7 @@ export type Decide<Response> = (head: MetadataImage, nextIndex: number) => Decis
 export interface ControllerLoopOptions {
   readonly sink: RecordSink
   readonly probe?: ControllerProbe | undefined
+  readonly leaderChanges: LeaderChangeLog
   /** Requests that may wait to be decided. */
   readonly maxQueuedRequests: number
   /** While this many records are decided and not stored, requests wait. One decision always fits. */
@@ -57,6 +59,7 @@ const maxUnsharedRecords = 20_000
 export class ControllerLoop {
   readonly #sink: RecordSink
   readonly #probe: ControllerProbe | undefined
+  readonly #leaderChanges: LeaderChangeLog
   readonly #maxQueuedRequests: number
   readonly #maxUnstoredRecords: number
   #head: MetadataImage | undefined
@@ -74,6 +77,7 @@ export class ControllerLoop {
   constructor(options: ControllerLoopOptions) {
     this.#sink = options.sink
     this.#probe = options.probe
+    this.#leaderChanges = options.leaderChanges
     this.#maxQueuedRequests = options.maxQueuedRequests
     this.#maxUnstoredRecords = options.maxUnstoredRecords
   }
@@ -175,9 +179,10 @@ export class ControllerLoop {
       answer.reject(error)
       return
     }
-    const { response, entries, head, isChange } = step
+    const { response, entries, head, isChange, leaderChanges } = step
     this.#unsent = entries.slice()
     if (!this.#sendUnsent() && this.head === undefined) {
+      if (entries.length > 1) this.#leaderChanges.onAbandoned(leaderChanges)
       answer.resolve(notController(entries.length > 1))
       return
     }
@@ -194,8 +199,14 @@ export class ControllerLoop {
       index,
       entries,
       recordCount,
-      succeed: () => answer.resolve({ ok: true, response, index }),
-      fail: () => answer.resolve(notController(isChange)),
+      succeed: () => {
+        this.#leaderChanges.onStored(leaderChanges)
+        answer.resolve({ ok: true, response, index })
+      },
+      fail: () => {
+        this.#leaderChanges.onAbandoned(leaderChanges)
+        answer.resolve(notController(isChange))
+      },
     })
   }
 }
@@ -220,6 +231,7 @@ interface Step<Response> {
   readonly entries: readonly (readonly MetadataRecord[])[]
   /** False if the decision itself had no records. Its request may then be repeated. */
   readonly isChange: boolean
+  readonly leaderChanges: LeaderChanges
   /** With the entries replayed. */
   readonly head: MetadataImage
 }
@@ -231,7 +243,8 @@ function plan<Response>(
   decide: Decide<Response>,
   needsProof: boolean,
 ): Step<Response> {
-  const { records: changes, response } = decide(head, nextIndex)
+  const decision = decide(head, nextIndex)
+  const { records: changes, response } = decision
   const isChange = changes.length > 0
   const records: readonly MetadataRecord[] = isChange || !needsProof ? changes : [{ type: 'NoOp' }]
   const entries = []
@@ -245,7 +258,7 @@ function plan<Response>(
     image = builder.finish(nextIndex + entries.length, head.term).image
     entries.push(entry)
   }
-  return { response, entries, isChange, head: image }
+  return { response, entries, isChange, leaderChanges: decidedLeaderChanges(head, decision), head: image }
 }
 
 function notController(mayBeStored: boolean): { ok: false; reason: 'not-controller'; mayBeStored: boolean } {

@@ -20,6 +20,8 @@ export type AskController = <Kind extends ControllerRequestKind>(
 export interface DirectoryStates {
   readonly online: readonly Uuid[]
   readonly offline: readonly Uuid[]
+  /** The offline directories that only lack space. */
+  readonly full?: readonly Uuid[]
 }
 
 /** The nodes' wall clocks, as a heartbeat response gave them. */
@@ -295,8 +297,9 @@ export class BrokerLifecycle {
     const { ask, appliedIndex, logDirectories, platform, onTimes, onHead } = this.#options
     const wantShutdown = this.#wantShutdown
     const wantFence = this.#hasHungThread
-    const { offline } = logDirectories()
-    const reported = offline.length === 0 ? {} : { offlineLogDirs: offline }
+    const { offline, full = [] } = logDirectories()
+    const reported =
+      offline.length === 0 ? {} : { offlineLogDirs: offline, ...(full.length > 0 && { fullLogDirs: full }) }
     const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
     const time = onTimes && { wallMs: platform.clock.now() }
     const sentAtMs = platform.clock.monotonic()

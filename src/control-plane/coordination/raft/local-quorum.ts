@@ -2,7 +2,13 @@ import { assert, type BrokerId, errorOf } from '../../../foundation/base/index.t
 import type { Clock, MemoryLimits, Random, Timers } from '../../../foundation/platform/index.ts'
 import type { Logger, Metrics } from '../../../foundation/telemetry/index.ts'
 import type { ConfigRules, ControllerAnswer, ControllerSettings, RecordSink } from '../../controller/index.ts'
-import { ActiveController, ControllerActivation, type PeerContact, type Witnesses } from '../../controller/index.ts'
+import {
+  ActiveController,
+  ControllerActivation,
+  declareElectionMetrics,
+  type PeerContact,
+  type Witnesses,
+} from '../../controller/index.ts'
 import { encodeRecords, type MetadataImage } from '../../metadata/index.ts'
 import type { Entry, Leadership, RaftNode, Snapshot } from '../../raft/index.ts'
 import { RpcError } from '../../rpc/index.ts'
@@ -100,6 +106,8 @@ export class LocalQuorum implements MetadataQuorum {
   #rescueFollowUp: RescueFollowUp | undefined
   /** The term in which this node last tried to resign. */
   #resignedTerm: number | undefined
+  /** The image when this node last won an election. Undefined once its controller is active. */
+  #imageAtElection: MetadataImage | undefined
   #isStopping = false
   #fault: Error | undefined
 
@@ -117,8 +125,10 @@ export class LocalQuorum implements MetadataQuorum {
       },
       platform.memory,
     )
+    if (options.metrics !== undefined) declareElectionMetrics(options.metrics)
     this.#controller = new ActiveController({
       sink: this.#makeSink(),
+      logger,
       metrics: options.metrics,
       platform,
       settings: options.controller,
@@ -129,7 +139,7 @@ export class LocalQuorum implements MetadataQuorum {
       localBrokerId: isBrokerApart ? undefined : options.brokerId,
       sessionTimeoutMs,
       witnesses: options.witnesses,
-      resignFor: (brokerId) => brokerId === options.brokerId && this.resign('its disk is slow'),
+      resignFor: (brokerId) => brokerId === options.brokerId && this.resign('stalled-disk'),
       onFault: (error) => this.#onFault(error),
     })
     this.#activation = new ControllerActivation(this.#controller, options)
@@ -154,7 +164,12 @@ export class LocalQuorum implements MetadataQuorum {
       this.#onSnapshot(snapshot)
     })
     raft.onLeadership((leadership) => this.#onLeadership(leadership))
-    raft.onLeaderChange(() => this.#changed())
+    raft.onLeaderChange((leaderId) => {
+      // A sole voter has no predecessor. It only replays what it has reported before its restart.
+      const inherits = (leaderId as number | null) === options.brokerId && raft.state.membership.voters.length > 1
+      this.#imageAtElection = inherits ? this.image : undefined
+      this.#changed()
+    })
     raft.onWriteStall(() => {
       // Requests that wait for this controller must go to the new one now, however long the write takes.
       if (raft.writeStall.leader !== undefined) this.#activation.end()
@@ -213,11 +228,11 @@ export class LocalQuorum implements MetadataQuorum {
   }
 
   /** Begins to pass the quorum's leadership on. Returns false if there is nothing to do, or it was tried in this term. */
-  resign(reason: string): boolean {
+  resign(cause: 'stalled-disk' | 'broker-unreachable'): boolean {
     const { role, term, membership } = this.#raft.state
     if (role !== 'leader' || membership.voters.length < 2 || this.#resignedTerm === term) return false
     this.#resignedTerm = term
-    this.#logger.warn({ reason }, 'controller resigns')
+    this.#logger.warn({ cause }, 'controller resigns')
     void this.#raft.transferLeadership()
     return true
   }
@@ -257,6 +272,9 @@ export class LocalQuorum implements MetadataQuorum {
   }
 
   async transferLeadership(): Promise<void> {
+    const { role, membership } = this.#raft.state
+    if (role === 'leader' && membership.voters.length > 1)
+      this.#logger.info({ cause: 'broker-stopped' }, 'controller resigns')
     await this.#raft.transferLeadership() // does nothing where there is nobody to take it
   }
 
@@ -308,17 +326,19 @@ export class LocalQuorum implements MetadataQuorum {
   }
 
   /** Raft says 'leader' only once all that was before is applied here: the image is then the head. */
-  #onLeadership({ isLeader, term }: Leadership): void {
+  #onLeadership({ isLeader, term, cause, previousId }: Leadership): void {
     this.#rescueFollowUp?.stop()
     if (isLeader) {
-      this.#logger.info({ controllerEpoch: term }, 'became the controller')
+      this.#logger.info({ controllerEpoch: term, cause, previousId }, 'became the controller')
+      this.#controller.reportInherited(this.#imageAtElection ?? this.image, this.image)
+      this.#imageAtElection = undefined
       this.#activation.begin(term, this.#loader.image, this.#options.contacts?.())
       const { raft, platform, logger } = this.#options
       const { loop } = this.#controller
       this.#rescueFollowUp = new RescueFollowUp({ raft, loop, leader: this.#leader, timers: platform.timers, logger })
       this.#rescueFollowUp.run().catch((error: unknown) => this.#onFault(error))
     } else {
-      this.#logger.info({ controllerEpoch: term }, 'no longer the controller')
+      this.#logger.info({ controllerEpoch: term, cause }, 'no longer the controller')
       this.#activation.end()
     }
     this.#changed()

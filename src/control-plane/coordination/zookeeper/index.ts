@@ -6,6 +6,7 @@
  *   ensemble.ts              opens sessions, and checks whose znodes these are
  *   election.ts              one session's broker znode and candidacy
  *   zookeeper-controller.ts  one controller epoch: loads, decides, stores, publishes
+ *   crash-probe.ts           tells a dead broker from a silent one, for the log
  *   live-brokers.ts          /brokers/ids as the controller's evidence of life
  *   admin-znodes.ts          requests under /admin
  *   znodes.ts                paths and JSON; znode-loader.ts reads them, znode-operations.ts changes them

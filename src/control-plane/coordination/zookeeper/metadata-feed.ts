@@ -69,6 +69,7 @@ interface FollowOptions {
   readonly clusterId: string
   readonly appliedIndex: () => number
   readonly onUpdate: (update: MetadataUpdate) => void
+  readonly onError: (error: RpcError) => void
 }
 
 /** Fetches the feed at `target` until `signal` aborts. Rejects if `onUpdate` throws. */
@@ -89,6 +90,7 @@ export async function followFeed(target: RpcTarget, signal: AbortSignal, options
       }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
+      if (!signal.aborted) options.onError(error)
       if (!isReported && !signal.aborted && error.reason !== 'not-controller') {
         logger.warn({ reason: error.message }, 'controller unreachable')
         isReported = true

@@ -1,7 +1,8 @@
-import type { BrokerId } from '../../../foundation/base/index.ts'
+import { type BrokerId, failureLimits, type Uuid } from '../../../foundation/base/index.ts'
 import {
   type Clock,
   type MemoryLimits,
+  type Network,
   pauseUnlessAborted,
   type Random,
   type Timers,
@@ -18,10 +19,13 @@ import {
   type ControllerSettings,
   electMissingLeaders,
   fenceBroker,
+  type LeaderChangeCause,
 } from '../../controller/index.ts'
 import { imageOfSnapshot, type MetadataImage, type MetadataRecord, scheduleVersion } from '../../metadata/index.ts'
+import type { RpcTarget } from '../../rpc/index.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import { AdminZnodes } from './admin-znodes.ts'
+import { CrashProbe } from './crash-probe.ts'
 import { FencedWriter, type Mandate } from './fenced-writer.ts'
 import { askIfStorable } from './large-changes.ts'
 import { type LiveBrokers, readLiveBrokers } from './live-brokers.ts'
@@ -36,6 +40,7 @@ export interface ZooKeeperControllerOptions {
     readonly clock: Clock
     readonly timers: Timers
     readonly random: Random
+    readonly network: Network
     readonly memory?: MemoryLimits
   }
   readonly logger: Logger
@@ -48,7 +53,19 @@ export interface ZooKeeperControllerOptions {
   /** `broker.session.timeout.ms`. It only paces the controller's periodic work. */
   readonly sessionTimeoutMs: number
   readonly leaderBalanceIntervalMs?: number | undefined
+  /** The inter-broker address of a run of a broker. */
+  readonly addressOf: (image: MetadataImage, brokerId: BrokerId, incarnationId: Uuid) => RpcTarget | undefined
 }
+
+/** The last controller that a broker has followed. */
+export interface Predecessor {
+  readonly brokerId: BrokerId
+  /** Its host refused this broker's last connection. */
+  hasCrashed: boolean
+}
+
+/** The reason why a broker is no longer the controller. */
+export type MandateEnd = 'leadership-transfer' | 'session-ended' | 'znode-lost' | 'write-failed' | 'stopped'
 
 interface ControllerListener {
   /** The feed has news, or the controller became active. */
@@ -79,6 +96,7 @@ export class ZooKeeperController implements ControllerChannel {
   readonly #listener: ControllerListener
   readonly #logger: Logger
   readonly #writer: FencedWriter
+  readonly #crashes: CrashProbe
   readonly #stopping = new AbortController()
   #active: ActiveController | undefined
   #live: LiveBrokers = new Map()
@@ -93,8 +111,10 @@ export class ZooKeeperController implements ControllerChannel {
     registerBroker: (run: BrokerRegistration, active) =>
       this.#live.get(run.brokerId) === run.incarnationId ? active.ask('registerBroker', run) : notController,
     // A broker without a session stays fenced, even if its heartbeats arrive.
-    heartbeat: (beat: BrokerHeartbeat, active) =>
-      active.ask('heartbeat', { ...beat, wantFence: beat.wantFence || !this.#isAlive(beat) }),
+    heartbeat: (beat: BrokerHeartbeat, active) => {
+      this.#noteHeard(beat.brokerId)
+      return active.ask('heartbeat', { ...beat, wantFence: beat.wantFence || !this.#isAlive(beat) })
+    },
     createTopics: (request, active) => askIfStorable(active, this.#writer.limit, 'createTopics', request),
     createPartitions: (request, active) => askIfStorable(active, this.#writer.limit, 'createPartitions', request),
     alterConfigs: (request, active) => askIfStorable(active, this.#writer.limit, 'alterConfigs', request),
@@ -131,6 +151,7 @@ export class ZooKeeperController implements ControllerChannel {
     this.#listener = listener
     this.#logger = options.logger.child({ controllerEpoch: mandate.controllerEpoch })
     this.#writer = new FencedWriter(mandate, options.platform.clock)
+    this.#crashes = new CrashProbe(options.platform)
     this.feed = new MetadataFeed(options.platform)
   }
 
@@ -138,7 +159,8 @@ export class ZooKeeperController implements ControllerChannel {
     return this.#active !== undefined
   }
 
-  start(): void {
+  /** `known` is the metadata that this broker had at its election. */
+  start(known: MetadataImage, predecessor: Predecessor | undefined): void {
     const { signal } = this.#stopping
     this.#logger.info({}, 'controller elected')
     let loaded: MetadataImage | undefined
@@ -147,14 +169,15 @@ export class ZooKeeperController implements ControllerChannel {
       if (loaded === undefined || signal.aborted) return
       this.#live = await readLiveBrokers(this.#mandate.session, refresh)
       if (signal.aborted) return
-      if (this.#active === undefined) this.#activate(loaded)
+      if (this.#active === undefined) this.#activate(loaded, known, predecessor)
       else this.#fenceDeadBrokers()
     }, this.#onError)
     refresh()
   }
 
-  stop(): void {
-    this.#logger.info({}, 'no longer the controller')
+  stop(cause: MandateEnd): void {
+    this.#logger.info({ cause }, 'no longer the controller')
+    this.#crashes.stop()
     this.#active = undefined
     this.#stopping.abort()
     this.feed.close()
@@ -190,17 +213,13 @@ export class ZooKeeperController implements ControllerChannel {
     return undefined
   }
 
-  #activate(image: MetadataImage): void {
+  #activate(image: MetadataImage, known: MetadataImage, predecessor: Predecessor | undefined): void {
     const { controller: settings } = this.#options
     const shared = { writer: this.#writer, onError: this.#onError }
     const sink = new ZnodeSink({
       ...shared,
       image,
       onStored: (records, stored) => {
-        const partitions = records.filter(
-          (record) => record.type === 'PartitionChange' && record.leader !== undefined,
-        ).length
-        if (partitions > 0) this.#logger.info({ partitions }, 'leaders stored')
         this.feed.publish(stored, records)
         this.#listener.onChange()
         activation.onStored(stored.index)
@@ -210,6 +229,7 @@ export class ZooKeeperController implements ControllerChannel {
     const active = new ActiveController({
       ...this.#options,
       sink,
+      logger: this.#logger,
       settings,
       localBrokerId: undefined,
       liveness: { isAlive: (run) => this.#isAlive(run), expired: (runs) => runs.filter((run) => !this.#isAlive(run)) },
@@ -220,11 +240,14 @@ export class ZooKeeperController implements ControllerChannel {
       sink.close()
       activation.end()
     })
-    this.#logger.info({ topics: image.topics.size }, 'controller state loaded')
+    if (predecessor?.hasCrashed) this.#crashes.refused(predecessor.brokerId)
+    const cause = this.#causeOfElection(image, predecessor?.brokerId)
+    this.#logger.info({ cause, previousId: predecessor?.brokerId, topics: image.topics.size }, 'became the controller')
+    active.reportInherited(known, image)
     this.#active = active
     activation.begin(image.term, image)
     this.#fenceDeadBrokers()
-    this.#decide((head) => electMissingLeaders(head, settings))
+    this.#decide((head) => electMissingLeaders(head, settings), 'previous-controller')
     const admin = new AdminZnodes({
       ...shared,
       session: this.#mandate.session,
@@ -234,6 +257,27 @@ export class ZooKeeperController implements ControllerChannel {
     })
     this.feed.publish(image)
     this.#listener.onChange()
+  }
+
+  #causeOfElection(image: MetadataImage, previousId: BrokerId | undefined) {
+    const previous = previousId === undefined ? undefined : image.cluster.broker(previousId)
+    if (previous === undefined) return 'no-leader'
+    if (previous.inControlledShutdown) return 'leadership-transfer'
+    if (this.#live.get(previous.brokerId) === previous.incarnationId) return 'znode-lost'
+    return this.#hasCrashed(previous.brokerId) ? 'leader-crashed' : 'leader-silent'
+  }
+
+  /** For a run that has lost its session. If the broker has a session again, that is of a later process. */
+  #hasCrashed(brokerId: BrokerId): boolean {
+    return this.#live.has(brokerId) || this.#crashes.hasCrashed(brokerId)
+  }
+
+  /** The probe has to end before the session does. */
+  #noteHeard(brokerId: BrokerId): void {
+    const { addressOf, sessionTimeoutMs } = this.#options
+    const [head, incarnationId] = [this.#active?.loop.head, this.#live.get(brokerId)]
+    const overdueMs = Math.min(failureLimits.suspected(sessionTimeoutMs), this.#mandate.session.timeoutMs / 2)
+    this.#crashes.heard(brokerId, head && incarnationId && addressOf(head, brokerId, incarnationId), overdueMs)
   }
 
   #isAlive({ brokerId }: BrokerRun): boolean {
@@ -249,12 +293,15 @@ export class ZooKeeperController implements ControllerChannel {
     dead.sort((a, b) => Number(this.#live.has(b.brokerId)) - Number(this.#live.has(a.brokerId)))
     for (const { brokerId } of dead) {
       this.#logger.info({ brokerId }, 'broker znode gone, fencing it')
-      this.#decide((head) => fenceBroker(head, brokerId, this.#options.controller))
+      const cause = this.#hasCrashed(brokerId) ? 'broker-crashed' : 'broker-silent'
+      this.#decide((head) => fenceBroker(head, brokerId, this.#options.controller), cause)
     }
   }
 
-  #decide(recordsFor: (head: MetadataImage) => readonly MetadataRecord[]): void {
-    this.#active?.loop.submit((head) => ({ records: recordsFor(head), response: undefined })).catch(this.#onError)
+  #decide(recordsFor: (head: MetadataImage) => readonly MetadataRecord[], cause: LeaderChangeCause): void {
+    this.#active?.loop
+      .submit((head) => ({ records: recordsFor(head), response: undefined, cause }))
+      .catch(this.#onError)
   }
 }
 

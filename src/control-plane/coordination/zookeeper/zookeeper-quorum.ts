@@ -1,5 +1,10 @@
 import { assert, type BrokerId, deferred, errorOf, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
-import { type BrokerRegistration, type ControllerAnswer, isActive } from '../../controller/index.ts'
+import {
+  type BrokerRegistration,
+  type ControllerAnswer,
+  declareElectionMetrics,
+  isActive,
+} from '../../controller/index.ts'
 import { decodeRecords, type MetadataImage } from '../../metadata/index.ts'
 import { type MetadataUpdate, type NodeMessages, RpcError, type RpcNetwork, type RpcTarget } from '../../rpc/index.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
@@ -13,7 +18,13 @@ import type { Mandate } from './fenced-writer.ts'
 import { followFeed } from './metadata-feed.ts'
 import { failedWith, serialized } from './retries.ts'
 import { type ControllerFacts, paths, ZnodeError } from './znodes.ts'
-import { notController, ZooKeeperController, type ZooKeeperControllerOptions } from './zookeeper-controller.ts'
+import {
+  type MandateEnd,
+  notController,
+  type Predecessor,
+  ZooKeeperController,
+  type ZooKeeperControllerOptions,
+} from './zookeeper-controller.ts'
 
 interface ZooKeeperQuorumOptions extends ZooKeeperControllerOptions {
   readonly ensemble: Ensemble
@@ -44,6 +55,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   /** Set while this broker is the controller. */
   #local: ZooKeeperController | undefined
   #following: AbortController | undefined
+  #predecessor: Predecessor | undefined
   #isStarted = false
   #isLeaving = false
   #seenWriteCount = 0
@@ -63,6 +75,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
       (delta, image) => this.#listener?.onStep(delta, image),
       options.platform.memory,
     )
+    if (options.metrics !== undefined) declareElectionMetrics(options.metrics)
     this.#calls = new ControllerCalls({ ...options, clusterId: () => options.clusterId })
   }
 
@@ -131,6 +144,8 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     const others = [...this.image.cluster.brokers()].filter(({ brokerId }) => brokerId !== this.#options.brokerId)
     if (!others.some(({ brokerId }) => isActive(this.image, brokerId))) return
     this.#isLeaving = true
+    if (this.#local !== undefined) this.#options.logger.info({ cause: 'broker-stopped' }, 'controller resigns')
+    this.#endMandate('leadership-transfer')
     this.#election?.abdicate()
   }
 
@@ -200,13 +215,18 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   #leaveElection(): void {
     this.#election?.stop()
     this.#election = undefined
+    this.#endMandate(this.#stopping.signal.aborted ? 'stopped' : 'session-ended')
     this.#onController(undefined)
+  }
+
+  #endMandate(cause: MandateEnd): void {
+    this.#local?.stop(cause)
+    this.#local = undefined
   }
 
   /** The last feed is followed until there is a new controller. A broker without a session thus hears that it is fenced. */
   #onController(controller: ControllerFacts | undefined, mandate?: Mandate): void {
-    this.#local?.stop()
-    this.#local = undefined
+    this.#endMandate('znode-lost')
     this.#known = controller
     if (controller !== undefined) {
       this.#following?.abort()
@@ -219,10 +239,18 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   #follow({ brokerId, controllerEpoch, target }: ControllerFacts): void {
     this.#options.logger.info({ controllerId: brokerId, controllerEpoch }, 'following the controller')
     this.#following = new AbortController()
+    const followed: Predecessor = { brokerId, hasCrashed: false }
+    this.#predecessor = followed
     followFeed(target, this.#following.signal, {
       ...this.#options,
       appliedIndex: () => this.image.index,
-      onUpdate: (update) => this.#apply(update),
+      onUpdate: (update) => {
+        followed.hasCrashed = false
+        this.#apply(update)
+      },
+      onError: ({ reason }) => {
+        followed.hasCrashed = reason === 'connection-refused'
+      },
     }).catch((error: unknown) => this.#onFault(error))
   }
 
@@ -232,12 +260,14 @@ export class ZooKeeperQuorum implements MetadataQuorum {
       onError: (error) => {
         if (error instanceof ZooKeeperError || error instanceof ZnodeError) {
           this.#options.logger.warn({ reason: error.message }, 'controller cannot write, resigning')
+          this.#endMandate('write-failed')
           this.#election?.standAgain()
         } else this.#onFault(error)
       },
     })
     this.#local = local
-    local.start()
+    local.start(this.image, this.#predecessor)
+    this.#predecessor = undefined
   }
 
   /** Indexes grow with the controller epoch, so an earlier controller's updates are dropped (KAFKA-1188). */

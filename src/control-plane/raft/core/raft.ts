@@ -38,6 +38,7 @@ import { assert, type Uuid, unreachable } from '../../../foundation/base/index.t
 import type { Random } from '../../../foundation/platform/index.ts'
 import { contradicts, divergedError } from './divergence.ts'
 import { ElectionTimer } from './election-timer.ts'
+import type { ElectionEvent, LostLeader, RoleCause, VoteRefusal } from './events.ts'
 import { type Draft, Followers } from './followers.ts'
 import type { RaftLog } from './log.ts'
 import { encodeMembership, hasVoter, votersChanged } from './membership.ts'
@@ -117,6 +118,7 @@ export class RaftCore {
   #votedDirectoryId: Uuid | null
   #role: Role = 'follower'
   #leaderId: NodeId | null = null
+  #lostLeader: LostLeader | undefined
   /** Nodes to ask for the log, besides the known voters. */
   #contacts: readonly NodeId[] = []
 
@@ -147,6 +149,7 @@ export class RaftCore {
   #broadcastPending: boolean = false
 
   #messages: Message[] = []
+  readonly #events: ElectionEvent[] = []
   #inProgress: InProgress | undefined
   #toldHardState: HardState
   #toldSoftState: SoftState = { role: 'follower', leaderId: null }
@@ -186,6 +189,11 @@ export class RaftCore {
 
   get leaderId(): NodeId | null {
     return this.#leaderId
+  }
+
+  /** Undefined until this node has given up a leader. */
+  get lostLeader(): LostLeader | undefined {
+    return this.#lostLeader
   }
 
   get votedFor(): NodeId | null {
@@ -284,7 +292,7 @@ export class RaftCore {
 
   #tickLeader(): void {
     if (!this.#followers.hasQuorumContact) {
-      this.#becomeFollower(this.#term, null)
+      this.#becomeFollower(this.#term, null, 'no-quorum')
       return
     }
     if (this.#transfer !== undefined && this.#ticks >= this.#transfer.deadlineTick) this.#transfer = undefined
@@ -299,9 +307,9 @@ export class RaftCore {
 
   /** An observer never campaigns. Without a leader, it asks its contacts for the log. */
   #tickObserver(): void {
-    if (this.#role !== 'follower') this.#becomeFollower(this.#term, null)
+    if (this.#role !== 'follower') this.#becomeFollower(this.#term, null, 'not-a-voter')
     if (this.#electionTimer.tick()) {
-      this.#leaderId = null
+      this.#setRole('follower', null, 'leader-silent')
       this.#resetElectionTimer()
     }
     if (this.#leaderId !== null || this.#ticks % (2 * this.#config.heartbeatTicks) !== 0) return
@@ -334,8 +342,7 @@ export class RaftCore {
       if (this.#votes.size < majority(this.membership.voters.length)) this.#unansweredCampaigns++
       this.#lateVotes = new Map(this.#votes)
     }
-    this.#role = 'preCandidate'
-    this.#leaderId = null
+    this.#setRole('preCandidate', null, this.#leaderId === null ? 'no-leader' : 'leader-silent')
     if (this.#quickCampaignsLeft > 0) this.#quickCampaignsLeft--
     this.#resetElectionTimer()
     this.#votes.clear()
@@ -344,12 +351,12 @@ export class RaftCore {
   }
 
   /**
-   * Handles a hint that `leader` crashed: drops stickiness and campaigns within a few ticks. No effect if it isn't this
+   * Handles a hint that `leader` is gone: drops stickiness and campaigns within a few ticks. No effect if it isn't this
    * node's leader, or a recent hint was wrong. A live leader is unseated only if a majority gets the hint.
    */
-  forgetLeader(leader: NodeId): void {
+  forgetLeader(leader: NodeId, cause: 'leader-crashed' | 'leader-silent' = 'leader-crashed'): void {
     if (this.#role === 'leader' || this.#leaderId !== leader || this.#ticks < this.#hintsBelievedFromTick) return
-    this.#leaderId = null
+    this.#setRole('follower', null, cause)
     this.#forgotten = { leader, term: this.#term }
     this.campaignSoon()
   }
@@ -374,15 +381,23 @@ export class RaftCore {
     this.#electionTimer.awaitVotes(Math.min(ticks, maxVoteTimeouts * this.#config.electionTicks))
   }
 
-  #becomeFollower(term: Term, leaderId: NodeId | null): void {
+  /** The only place where the role or the leader changes. */
+  #setRole(role: Role, leaderId: NodeId | null, cause: RoleCause): void {
+    if (role === this.#role && leaderId === this.#leaderId) return
+    if (this.#leaderId !== null) this.#lostLeader = { id: this.#leaderId, cause }
+    this.#role = role
+    this.#leaderId = leaderId
+    this.#events.push({ type: 'role', term: this.#term, role, leaderId, cause })
+  }
+
+  #becomeFollower(term: Term, leaderId: NodeId | null, cause: RoleCause): void {
     assert(term >= this.#term, 'a term never goes back')
     if (term > this.#term) {
       this.#votedFor = null // one vote in a term: Raft §5.2
       this.#votedDirectoryId = null
     }
     this.#term = term
-    this.#role = 'follower'
-    this.#leaderId = leaderId
+    this.#setRole('follower', leaderId, cause)
     this.#followers.clear()
     this.#votes.clear()
     this.#lateVotes = undefined
@@ -396,8 +411,7 @@ export class RaftCore {
     this.#term = (this.#term + 1) as Term
     this.#votedFor = this.id
     this.#votedDirectoryId = this.directoryId
-    this.#role = 'candidate'
-    this.#leaderId = null
+    this.#setRole('candidate', null, isTransfer ? 'leadership-transfer' : 'pre-vote-won')
     this.#campaign.beganTick = this.#ticks
     this.#votes.clear()
     this.#lateVotes = undefined
@@ -417,10 +431,9 @@ export class RaftCore {
   }
 
   #becomeLeader(): void {
-    assert(this.#role === 'candidate', 'only a candidate is elected')
-    this.#role = 'leader'
+    assert(this.#role === 'candidate' || this.#lateVotes !== undefined, 'only a candidate is elected')
+    this.#setRole('leader', this.id, 'election-won')
     this.#campaign.wonTick = this.#ticks
-    this.#leaderId = this.id
     this.#votes.clear()
     this.#lateVotes = undefined
     this.#unansweredCampaigns = 0
@@ -461,7 +474,8 @@ export class RaftCore {
     if (!hasVoter(this.membership, voter, directoryId)) return
     if (!this.#votes.has(voter)) this.#votes.set(voter, granted)
     const result = tally(this.#votes.values(), this.membership.voters.length)
-    if (result === 'lost') this.#becomeFollower(this.#term, null)
+    const loss = this.#role === 'preCandidate' ? 'pre-vote-lost' : 'election-lost'
+    if (result === 'lost') this.#becomeFollower(this.#term, null, loss)
     else if (result === 'won' && this.#role === 'preCandidate') this.#becomeCandidate(false)
     else if (result === 'won' && this.#role === 'candidate') this.#becomeLeader()
   }
@@ -471,9 +485,7 @@ export class RaftCore {
     const votes = this.#lateVotes
     if (votes === undefined || !hasVoter(this.membership, voter, directoryId)) return
     if (!votes.has(voter)) votes.set(voter, granted)
-    if (tally(votes.values(), this.membership.voters.length) !== 'won') return
-    this.#role = 'candidate'
-    this.#becomeLeader()
+    if (tally(votes.values(), this.membership.voters.length) === 'won') this.#becomeLeader()
   }
 
   // ---- messages ----
@@ -554,25 +566,26 @@ export class RaftCore {
     switch (message.type) {
       case 'preVote':
       case 'vote':
-        if (this.#sticksToLeaderAgainst(message)) return false
-        if (message.type === 'preVote') return !this.#electionTimer.isAwaitingVotes
+        if (this.#sticksToLeaderAgainst(message)) return this.#refuse(message, 'has-leader')
+        if (message.type === 'preVote')
+          return !this.#electionTimer.isAwaitingVotes || this.#refuse(message, 'election-in-progress')
         // The successor lacks the proposals that came during the last write. With them, this node would refuse it its vote.
         if (message.isTransfer && this.#role === 'leader')
           this.#log.dropAbove(this.#inProgress?.lastEntry?.index ?? this.#log.stableIndex)
-        this.#becomeFollower(message.term, null)
+        this.#becomeFollower(message.term, null, message.isTransfer ? 'leadership-transfer' : 'higher-term')
         return true
       case 'preVoteAnswer':
         // A grant carries the proposed term, which no node has entered yet.
-        if (!message.granted) this.#becomeFollower(message.term, null)
+        if (!message.granted) this.#becomeFollower(message.term, null, 'higher-term')
         return true
       case 'append':
       case 'heartbeat':
       case 'snapshotChunk':
       case 'timeoutNow':
-        this.#becomeFollower(message.term, message.from)
+        this.#becomeFollower(message.term, message.from, 'higher-term')
         return true
       default:
-        this.#becomeFollower(message.term, null)
+        this.#becomeFollower(message.term, null, 'higher-term')
         return true
     }
   }
@@ -590,12 +603,19 @@ export class RaftCore {
     return sticksToLeader
   }
 
+  /** Notes the reason, and returns false. It sends nothing, because some requests get no response. */
+  #refuse({ type, term, from }: VoteMessage, cause: VoteRefusal): false {
+    this.#events.push({ type, term, candidateId: from, cause })
+    return false
+  }
+
   #sendLeaderHint(to: NodeId): void {
     const leader = this.membership.voters.find(({ id }) => id === this.#leaderId)
     if (leader !== undefined && leader.id !== to) this.#send(to, { type: 'leaderHint', leader })
   }
 
   #answerLowerTerm(message: Message): void {
+    if (message.type === 'preVote' || message.type === 'vote') this.#refuse(message, 'stale-term')
     if (message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshotChunk') {
       // A node with a higher term, whose campaigns are ignored, could otherwise never rejoin. The answer makes the
       // leader step down and win a later term. It is harmless if the sender already leads this node's term.
@@ -615,7 +635,9 @@ export class RaftCore {
       (this.#votedFor === null && this.#leaderId === null) ||
       (isPreVote && message.term > this.#term)
     const granted = mayVote && this.#log.isUpToDate(message.lastIndex, message.lastTerm)
-    if (granted && !isPreVote) {
+    if (!mayVote) this.#refuse(message, this.#votedFor === null ? 'has-leader' : 'already-voted')
+    else if (!granted) this.#refuse(message, 'log-behind')
+    else if (!isPreVote) {
       this.#electionTimer.restart() // not for a pre-vote: it would let one node keep all others from campaigning
       this.#votedFor = from
       this.#votedDirectoryId = fromDirectoryId
@@ -638,7 +660,7 @@ export class RaftCore {
       this.#quickCampaignsLeft = 0
       this.#resetElectionTimer()
     }
-    if (this.#role !== 'follower' || this.#leaderId !== leader) this.#becomeFollower(this.#term, leader)
+    if (this.#role !== 'follower' || this.#leaderId !== leader) this.#becomeFollower(this.#term, leader, 'leader-heard')
     this.#electionTimer.restart()
   }
 
@@ -859,7 +881,7 @@ export class RaftCore {
     this.#followers.sendHeartbeatToAll()
     const farewell = this.farewell()
     if (farewell !== undefined) this.#messages.push(farewell)
-    this.#becomeFollower(this.#term, null)
+    this.#becomeFollower(this.#term, null, 'not-a-voter')
   }
 
   // ---- followers' answers ----
@@ -935,6 +957,11 @@ export class RaftCore {
     for (const { id } of this.membership.voters) {
       if (id !== this.id) this.#send(id, draft)
     }
+  }
+
+  /** The changes of role and the refused votes since the last call. They need no write, so they are no part of a `Ready`. */
+  takeEvents(): readonly ElectionEvent[] {
+    return this.#events.splice(0)
   }
 
   /** The host's pending work, if any. Call `advance` before calling this again. */

@@ -193,7 +193,7 @@ describe.each(planeKinds)('a control plane $name', (kind) => {
     await open.active()
     expect(open.lines).toContainEqual({
       level: 'info',
-      fields: { part: 'coordination', controllerEpoch: open.quorum.state.term },
+      fields: { part: 'coordination', controllerEpoch: open.quorum.state.term, cause: 'no-leader' },
       message: 'became the controller',
     })
   })

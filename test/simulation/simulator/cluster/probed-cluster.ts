@@ -81,6 +81,10 @@ export class ProbedCluster {
     return this.lines.map(({ message }) => message).filter((text) => /fencing|stepped back|became the/.test(text))
   }
 
+  get admin() {
+    return this.#coordinations.get(1)!.admin
+  }
+
   host(id: number) {
     return this.simulation.host(`n${id}`)
   }
@@ -96,7 +100,7 @@ export class ProbedCluster {
   async createTopic(name: string, replicas: readonly (readonly number[])[]): Promise<void> {
     const assignments = new Map(replicas.map((ids, i) => [i, ids as BrokerId[]]))
     const topic = { name, partitionCount: -1, replicationFactor: -1, configs: new Map(), assignments }
-    await this.simulation.run(this.#coordinations.get(1)!.admin.createTopics([topic], { timeoutMs: 5000 }))
+    await this.simulation.run(this.admin.createTopics([topic], { timeoutMs: 5000 }))
   }
 
   slowDisk(id: number, syncMs: number): void {

@@ -1,3 +1,4 @@
+import type { NodeOptions } from '../../../../src/broker/node/index.ts'
 import { Cluster } from '../../../../src/client/engine/index.ts'
 import type { ObjectStore, Platform } from '../../../../src/foundation/platform/index.ts'
 import { type Logger, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
@@ -26,6 +27,7 @@ interface SiteOptions {
   readonly storeOf?: ((platform: Platform) => ObjectStore) | undefined
   /** Each start of a node has 1 to 4 data threads. Await `loadDataThreads` before the simulation runs. */
   readonly threads?: boolean
+  readonly moreOptions?: Partial<NodeOptions>
 }
 
 /** One of several clusters in a simulation. Its hosts are named by a letter and the node id. */
@@ -40,7 +42,7 @@ export class Site {
     letter: string,
     nodeCount: 1 | 3,
     moreSettings: readonly string[] = [],
-    { zookeeper, loggerOf, storeOf, threads, setsReplication = true }: SiteOptions = {},
+    { zookeeper, loggerOf, storeOf, threads, moreOptions = {}, setsReplication = true }: SiteOptions = {},
   ) {
     const { random, timers } = simulation.host(`nemesis-${letter}`).platform
     const scenario = drawClusterScenario(random, allFaults)
@@ -67,6 +69,7 @@ export class Site {
           logger: loggerOf?.(name) ?? silentLogger,
           mayFailToStart: true,
           storeOf,
+          moreOptions,
           threads: threads ? new ThreadDraws(simulation.seed, name) : undefined,
         }),
     )

@@ -1,7 +1,9 @@
 import type { ConfigRules, ControllerSettings } from '../../../../src/control-plane/controller/index.ts'
 import { clusterStart } from '../../../../src/control-plane/controller/index.ts'
+import { LeaderChangeLog } from '../../../../src/control-plane/controller/loop/leader-changes.ts'
 import type { MetadataImage, MetadataRecord, PartitionImage } from '../../../../src/control-plane/metadata/index.ts'
 import type { BrokerEpoch, BrokerId } from '../../../../src/foundation/base/index.ts'
+import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 import { imageOf, uuid } from '../metadata/support.ts'
 
 export const settings: ControllerSettings = {
@@ -15,6 +17,8 @@ export const settings: ControllerSettings = {
   growingTopics: new Map(),
   fixedTopics: new Set(['__consumer_offsets']),
 }
+
+export const leaderChanges = new LeaderChangeLog(silentLogger, undefined)
 
 export const anyConfig: ConfigRules = {
   topicFault: () => undefined,

@@ -7,6 +7,7 @@ import {
   snapshotRecords,
 } from '../../../../src/control-plane/metadata/index.ts'
 import { aclOf } from '../../../support/security/acls.ts'
+import { leaderChanges } from '../controller/support.ts'
 import { imageOf, step, uuid } from './support.ts'
 
 const acl = (id: number) =>
@@ -58,7 +59,7 @@ test("the controller's head shares the stored image, also while further decision
       return 'appended' as const
     },
   }
-  const loop = new ControllerLoop({ sink, maxQueuedRequests: 10, maxUnstoredRecords: 50_000 })
+  const loop = new ControllerLoop({ sink, leaderChanges, maxQueuedRequests: 10, maxUnstoredRecords: 50_000 })
   loop.activate(stored)
   const many = Array.from({ length: 21_000 }, (_, i) => acl(i + 1))
   for (const records of [many, [acl(30_000)]]) void loop.submit(() => ({ records, response: null }))

@@ -10,7 +10,7 @@ function stalled(role: string, waitedTicks: number, ...messages: object[]) {
   const durationsMs: number[] = []
   let ticks = 0
   const write: SlowWrite = new SlowWrite({
-    ...{ core: core as never, tickMs: 10, electionTicks: 8, onSlow() {} },
+    ...{ core: core as never, tickMs: 10, electionTicks: 8, onSlow() {}, onResign() {} },
     send: ({ to }) => void farewells.push(`${to} at tick ${ticks}`),
     onChange: () => void durationsMs.push(write.stall.durationMs),
   })

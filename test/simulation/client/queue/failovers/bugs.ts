@@ -5,12 +5,23 @@ import { CutOff } from '../../../../../src/broker/node/failover/cut-off.ts'
 import { BrokerReach } from '../../../../../src/client/engine/share/broker-reach.ts'
 import { Claims } from '../../../../../src/client/engine/share/claims.ts'
 import { PartitionLocks } from '../../../../../src/client/engine/share/partition-locks.ts'
+import { ActiveController } from '../../../../../src/control-plane/controller/index.ts'
+import { LeaderChangeLog } from '../../../../../src/control-plane/controller/loop/leader-changes.ts'
 import { replacing, together } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
 
 const repeats = /^(a running job does not begin again|no signal is aborted)/
 
 export const failoverBugs: Readonly<Record<string, PlantedBug>> = {
+  'a planned stop has no line': {
+    install: () =>
+      replacing(LeaderChangeLog, 'onStored', (write, [changes]) => changes.has('broker-stopped') || write(changes)),
+    property: 'no leader changes without a line',
+  },
+  'a crash is logged as silence': {
+    install: () => replacing(ActiveController, 'brokerGone', () => false),
+    property: 'the cause agrees with the fault',
+  },
   'the roster is not stored': { install: () => replacing(Roster, 'stored', () => null), property: repeats },
   'a new leader does not wait for claims': {
     install: () => replacing(Roster, 'isWaiting', () => false),

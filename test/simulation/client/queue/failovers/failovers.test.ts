@@ -6,7 +6,7 @@ import { runFailovers } from './run.ts'
 
 describe('running jobs', { timeout }, () => {
   test('stay with their workers while leaders stop, die and move', async () => {
-    const least = { runningInFault: 1, stops: 1, kills: 1, moves: 1 }
+    const least = { runningInFault: 1, stops: 1, kills: 1, moves: 1, leaderChanges: 1 }
     await expectSeedsPass(['failovers'], { seeds: 2, least, threadsEvery: 2 })
   })
 

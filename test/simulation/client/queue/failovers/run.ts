@@ -2,6 +2,8 @@
  * Real workers run long and short jobs while their leaders stop, die, move and are cut off. The guarantee: while a worker
  * lives and reaches the next leader, its job does not begin again, and its signal is not aborted.
  *
+ * `LeaderJudge` compares the logged causes with the faults.
+ *
  * Some seeds end with an unclean election. Jobs may repeat then, but those that are added afterwards must run.
  */
 
@@ -26,6 +28,7 @@ import type { Server } from '../../../simulator/node/server.ts'
 import { sleep } from '../../../simulator/node/world.ts'
 import { createSimulation, type Simulation } from '../../../simulator/platform/index.ts'
 import { Prng } from '../../../simulator/platform/prng.ts'
+import { type JudgedFault, LeaderJudge } from './leader-judge.ts'
 
 // Virtual time would pass while the modules load.
 await Promise.all([loadShareParts(), loadSchedules(), loadDataThreads()])
@@ -56,6 +59,7 @@ export function runFailovers(seed: number, threads = false) {
 class FailoverRun {
   readonly #simulation: Simulation
   readonly #history = new History([])
+  readonly #judge = new LeaderJudge((violation) => this.#history.fail(violation))
   readonly #random: Prng
   readonly #site: Site
   readonly #target: { bootstrapServers: string[]; topic: string; timeoutMs: number }
@@ -78,7 +82,11 @@ class FailoverRun {
     const random = new Prng(seed, 'failovers')
     this.#random = random
     this.#simulation = createSimulation({ seed, tracing: 'none' })
-    this.#site = new Site(this.#simulation, this.#history, 's', random.chance(0.3) ? 1 : 3, [], { threads })
+    this.#site = new Site(this.#simulation, this.#history, 's', random.chance(0.3) ? 1 : 3, [], {
+      threads,
+      loggerOf: () => this.#judge.logger,
+      moreOptions: { onAssembled: ({ coordination }) => this.#judge.watch(coordination) },
+    })
     const bootstrapServers = this.#site.servers.map(({ host }) => host.name)
     this.#target = { bootstrapServers, topic: 'jobs', timeoutMs: random.pick([8000, 30_000]) }
     this.#partitionCount = random.pick([1, 1, 3])
@@ -95,7 +103,7 @@ class FailoverRun {
       maxVirtualMs: 1_800_000,
     })
     if (this.#history.violation !== undefined) throw this.#history.violation
-    return this.#counts
+    return { ...this.#counts, leaderChanges: this.#judge.changeCount }
   }
 
   async #script(): Promise<void> {
@@ -106,6 +114,7 @@ class FailoverRun {
       await this.#until('the replicas catch up', () =>
         this.#partitions.every((each) => each.isr.length === each.replicas.length),
       )
+      this.#judge.checkAllLogged()
       this.#counts.runningInFault += this.#running.size
       await this.#fault()
     }
@@ -113,6 +122,7 @@ class FailoverRun {
     await adding
     await this.#until('every job ends', () => this.#unfinished.size === 0)
     if (this.#site.servers.length > 1 && this.#random.chance(0.3)) await this.#electUncleanly()
+    this.#judge.checkAllLogged()
   }
 
   async #setUp(): Promise<void> {
@@ -205,6 +215,7 @@ class FailoverRun {
       for (const server of servers) await this.#restart([server], 'stop', 1000).then(() => this.#sleep(3000))
     } else if (kind === 'cut') {
       this.#counts.cuts++
+      this.#noteFault('cut', [this.#leader])
       this.#site.cutOffLeader('jobs')
       await this.#sleep(random.between(2000, 14_000))
       this.#simulation.network.healAll()
@@ -217,8 +228,16 @@ class FailoverRun {
     } else await this.#restart([leader], kind, random.between(0, 6000))
   }
 
+  #noteFault(fault: JudgedFault, victims: readonly Server[]): void {
+    this.#judge.onFault(
+      fault,
+      victims.map((server) => this.#site.servers.indexOf(server) + 1),
+    )
+  }
+
   async #restart(servers: readonly Server[], how: 'stop' | 'kill' | 'power', downMs: number): Promise<void> {
     this.#counts[how === 'stop' ? 'stops' : 'kills']++
+    this.#noteFault(how, servers)
     if (how === 'stop') await Promise.all(servers.map((server) => server.stop()))
     else for (const server of servers) server.end(how === 'power')
     await this.#sleep(downMs)
@@ -229,6 +248,7 @@ class FailoverRun {
   /** A planned change of the leader must hardly pause the queue, also if a worker has just died or is being stopped. */
   async #move(): Promise<void> {
     this.#counts.moves++
+    this.#noteFault('move', [this.#leader])
     const { replicas, leader } = this.#partitions[0]!
     const one = { topic: 'jobs', partition: 0 }
     const order = [...replicas.filter((id) => id !== leader), leader]
@@ -278,12 +298,14 @@ class FailoverRun {
     await alterTopicSettings(this.#cluster, new Map([['jobs', new Map(Object.entries(settings))]]), () => undefined)
     await alterReassignments(this.#cluster, [{ topic: 'jobs', partition: 0, replicas }])
     await this.#until('the replicas catch up', () => this.#partitions[0]!.replicas.length === 2)
+    this.#noteFault('stop', [follower])
     await follower.stop()
     const addAndRun = async (count: number, property: string) => {
       for (let index = 0; index < count; index++) await this.#add(0)
       await this.#until(property, () => this.#unfinished.size === 0)
     }
     await addAndRun(12, 'every job ends')
+    this.#noteFault('power', [leader])
     leader.end(true)
     follower.start()
     await follower.whenUp()

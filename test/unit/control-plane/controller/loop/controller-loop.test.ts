@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/control-plane/controller/index.ts'
 import type { MetadataImage, MetadataRecord } from '../../../../../src/control-plane/metadata/index.ts'
 import { brokerId, describeImage, imageOf, registration, step, topicRecords, uuid } from '../../metadata/support.ts'
-import { anyConfig, settings } from '../support.ts'
+import { anyConfig, leaderChanges, settings } from '../support.ts'
 
 /** A log of which the test says when an entry is stored. */
 class FakeSink {
@@ -32,7 +32,13 @@ const start = imageOf(registration(1))
 
 function setUp(options: { maxQueuedRequests?: number; maxUnstoredRecords?: number } = {}) {
   const sink = new FakeSink(start.index + 1)
-  const loop = new ControllerLoop({ sink, maxQueuedRequests: 10, maxUnstoredRecords: 10_000, ...options })
+  const loop = new ControllerLoop({
+    sink,
+    leaderChanges,
+    maxQueuedRequests: 10,
+    maxUnstoredRecords: 10_000,
+    ...options,
+  })
   return { sink, loop }
 }
 
@@ -200,7 +206,7 @@ describe('ControllerLoop', () => {
     )
     const image = imageOf(...[1, 2, 3].map((id) => registration(id)), ...topicRecords('orders', uuid(1), replicas))
     const sink = new FakeSink(image.index + 1)
-    const loop = new ControllerLoop({ sink, maxQueuedRequests: 10, maxUnstoredRecords: 10 })
+    const loop = new ControllerLoop({ sink, leaderChanges, maxQueuedRequests: 10, maxUnstoredRecords: 10 })
     loop.activate(image)
     void loop.submit((head) => ({ records: fenceBroker(head, brokerId(1), settings), response: undefined }))
     expect(sink.entries.map((entry) => entry.length)).toEqual([30_001])

@@ -109,7 +109,7 @@ describe('alterConfigs()', () => {
     const { records } = alter([{ resourceType: 'topic', resourceName: 'orders', changes, replaces: true }])
     expect(step(image, records).image.configs.of('topic', 'orders')).toEqual(changes)
     const none = { resourceType: 'topic', resourceName: 'other', changes: new Map(), replaces: true } as const
-    expect(alter([none])).toEqual({ records: [], response: [{ ok: true }] })
+    expect(alter([none])).toEqual({ records: [], response: [{ ok: true }], cause: 'config-changed' })
   })
 
   test('adds elements to a list once each, from the built-in default on, and takes some out', () => {
