@@ -232,9 +232,9 @@ export function titleOf({ kind, name }: ConfigResource): string {
   return kind === 'broker' && name === '' ? 'all brokers' : `${kind} ${name}`
 }
 
-/** A broker tells and changes only its own settings. */
+/** A broker tells and changes only its own settings and loggers. */
 function isOneBroker({ kind, name }: ConfigResource): boolean {
-  return kind === 'broker' && name !== ''
+  return kind === 'brokerLogger' || (kind === 'broker' && name !== '')
 }
 
 async function ownBrokerOf(cluster: Cluster, { name }: ConfigResource): Promise<BrokerConnection> {
