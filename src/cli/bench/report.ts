@@ -1,5 +1,5 @@
 /** The words and the table of a result, for the terminal and for the page. */
-import { counted, percentText } from '../../foundation/base/index.ts'
+import { counted, listText, percentText } from '../../foundation/base/index.ts'
 import { maxStolenShare } from '../../foundation/platform/index.ts'
 import type { BenchProgress, BenchResult, BenchStep } from '../../operations/bench/index.ts'
 import { durationText, sizeText, table } from '../terminal/output.ts'
@@ -107,6 +107,12 @@ export function findingsOf(result: BenchResult): string[] {
   if (stolenShare > maxStolenShare) {
     findings.push(
       `The host of this virtual machine took up to ${percentText(stolenShare)} of its processor time in a step, so the cluster may be faster. Repeat the run.`,
+    )
+  }
+  const throttled = [...new Set(measured.flatMap((step) => step.throttledBrokers ?? []))].sort((a, b) => a - b)
+  if (throttled.length > 0) {
+    findings.push(
+      `${throttled.length === 1 ? 'Broker' : 'Brokers'} ${listText(throttled)} lacked processor time, so the cluster may be faster. Raise the CPU limit, or stop other programs on the machine.`,
     )
   }
   const { acknowledged, lost, duplicated, failed } = records

@@ -1,4 +1,4 @@
-import { type Cluster, connectionFaultText } from '../../client/engine/index.ts'
+import { type Cluster, connectionFaultText, describeLoad } from '../../client/engine/index.ts'
 import { addressText, allFinished, RookeryError } from '../../foundation/base/index.ts'
 import { pauseUnlessAborted, within } from '../../foundation/platform/index.ts'
 import { BenchTopic } from './bench-topic.ts'
@@ -56,6 +56,8 @@ interface RunningLoad {
 }
 
 const sampleIntervalMs = 500
+/** Brokers report their load as an average of some seconds. */
+const loadIntervalMs = 2000
 const maxTrialMs = 5000
 /** A process whose event loop is busier than this is saturated. */
 const saturatedShare = 0.9
@@ -113,6 +115,8 @@ class Run {
   readonly #timeline: TimelinePoint[] = []
   readonly #leaderChanges: LeaderChange[] = []
   readonly #records = { acknowledged: 0, failed: 0, lost: 0, duplicated: 0 }
+  /** The brokers that have lacked processor time in the current step. */
+  readonly #throttledBrokers = new Set<number>()
   #loads: RunningLoad[] = []
   #generation = 0
   /** Of all generations, as of the last samples. */
@@ -140,6 +144,7 @@ class Run {
     const ended = new AbortController()
     await this.#guard.check(0, [])
     void this.#repeat(ended.signal, () => this.#noteLeaderChanges())
+    void this.#repeat(ended.signal, () => this.#noteThrottledBrokers(), loadIntervalMs)
     void this.#repeat(ended.signal, () => {
       const positions = this.#loads.flatMap(({ last }) => last?.positions ?? [])
       return this.#guard.check(this.#storedCount, positions)
@@ -298,6 +303,7 @@ class Run {
     await this.#sample()
     if (this.#endReason !== undefined) throw new BenchError(this.#endReason)
     const atMs = this.#elapsedMs()
+    this.#throttledBrokers.clear()
     const stolen = this.#options.meterStolenTime?.()
     const isTrial = name !== 'half' && name !== 'tenth' && name !== 'fixed'
     const running = Promise.all(
@@ -322,6 +328,7 @@ class Run {
       rate,
       isSteady: wasSteady,
       stolenShare: stolen?.() ?? 0,
+      throttledBrokers: [...this.#throttledBrokers],
       ackMs,
       endToEndMs,
     }
@@ -398,11 +405,16 @@ class Run {
     this.#leaderChanges.push(...changes.map((change) => ({ atMs: this.#elapsedMs(), ...change })))
   }
 
+  async #noteThrottledBrokers(): Promise<void> {
+    const { loops } = await describeLoad(this.#cluster)
+    for (const { nodeId, state } of loops) if (state === 'throttled') this.#throttledBrokers.add(nodeId)
+  }
+
   /** Failures are expected during a failover. If they last, the loads report them. */
-  async #repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  async #repeat(signal: AbortSignal, work: () => Promise<void>, intervalMs = sampleIntervalMs): Promise<void> {
     while (!signal.aborted) {
       await work().catch(() => undefined)
-      await pauseUnlessAborted(this.#cluster.platform.timers, sampleIntervalMs, signal)
+      await pauseUnlessAborted(this.#cluster.platform.timers, intervalMs, signal)
     }
   }
 

@@ -57,6 +57,8 @@ export interface BenchStep {
   readonly isSteady: boolean
   /** The share of all cores that the host took from the virtual machine of the benchmark. Older results lack it. */
   readonly stolenShare?: number
+  /** The brokers that reported a lack of processor time during the step. Older results lack it. */
+  readonly throttledBrokers?: readonly number[]
   /** Until the acknowledgement, or the commit of the transaction. Null without records. */
   readonly ackMs: Percentiles | null
   /** Until the consumer has the record. */
