@@ -71,8 +71,10 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     scheduleCall: (request) => coordinators.scheduleCall(request),
     onSlowFollower: (replica, isSlow) => {
       if (!followers.onSlow(replica, isSlow)) return
-      if (isSlow) logger.warn({ replica }, 'follower is slow, removing it from ISRs')
-      else logger.info({ replica }, 'follower is no longer kept out of ISRs')
+      // Only the controller can tell a dead follower from a slow one, and it may not have decided yet.
+      if (isSlow) logger.warn({ replica }, 'follower is slow or down, removing it from ISRs')
+      else if (coordination.image.cluster.broker(replica)?.fenced === false)
+        logger.info({ replica }, 'follower is no longer kept out of ISRs')
     },
     // A broker with one directory fails as a whole, so report only to correct an existing assignment.
     onPlaced: (topicId, partition, directoryId) => {

@@ -9,6 +9,7 @@ import { addressText, counted } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'
+import { memberRows, progressColumns } from '../terminal/quorum-rows.ts'
 import { printable } from '../terminal/table.ts'
 
 export interface ClusterOptions extends ClusterCommandOptions {
@@ -111,12 +112,7 @@ function namesText(names: readonly string[]): string {
 }
 
 function quorumText(quorum: NonNullable<ClusterDescription['quorum']>): string {
-  const { leaderId, leaderEpoch, highWatermark, voters, observers } = quorum
-  const members = [
-    ...voters.map((member) => ({ ...member, role: member.id === leaderId ? 'leader' : 'voter' })),
-    ...observers.map((member) => ({ ...member, role: 'observer' })),
-  ]
-  const leaderEnd = voters.find(({ id }) => id === leaderId)?.logEndOffset ?? highWatermark
+  const { leaderId, leaderEpoch, highWatermark } = quorum
   const head = `Quorum: leader ${leaderId} in epoch ${leaderEpoch}, high watermark ${highWatermark}\n`
   return (
     head +
@@ -124,13 +120,9 @@ function quorumText(quorum: NonNullable<ClusterDescription['quorum']>): string {
       [
         { title: 'NODE', value: (member) => member.id },
         { title: 'ROLE', value: (member) => member.role },
-        { title: 'END OFFSET', value: (member) => (member.logEndOffset < 0 ? null : member.logEndOffset) },
-        {
-          title: 'LAG',
-          value: ({ logEndOffset }) => (logEndOffset < 0 ? null : Math.max(0, leaderEnd - logEndOffset)),
-        },
+        ...progressColumns,
       ],
-      members,
+      memberRows(quorum),
     )
   )
 }

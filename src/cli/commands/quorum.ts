@@ -16,6 +16,7 @@ import { noteFixedVoters } from '../cluster-changes/fixed-voters.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'
+import { memberRows, progressColumns } from '../terminal/quorum-rows.ts'
 
 const registrationWaitMs = 5000
 
@@ -162,12 +163,7 @@ async function quorumWithEndpointOf(
 }
 
 function textOf(quorum: QuorumDescription): string {
-  const { leaderId, leaderEpoch, highWatermark, voters, observers, leaderTimestamp } = quorum
-  const leaderEnd = voters.find(({ id }) => id === leaderId)?.logEndOffset ?? highWatermark
-  const members = [
-    ...voters.map((member) => ({ ...member, role: member.id === leaderId ? 'leader' : 'voter' })),
-    ...observers.map((member) => ({ ...member, role: 'observer' })),
-  ]
+  const { leaderId, leaderEpoch, highWatermark, voters, leaderTimestamp } = quorum
   const isCurrent = ({ logEndOffset }: QuorumMember) => logEndOffset >= highWatermark
   const current = voters.filter(isCurrent).length
   const since = (timestamp: number) => (timestamp < 0 || leaderTimestamp < 0 ? null : leaderTimestamp - timestamp)
@@ -179,15 +175,15 @@ function textOf(quorum: QuorumDescription): string {
         { title: 'NODE', value: (member) => member.id },
         { title: 'ROLE', value: (member) => member.role },
         { title: 'DIRECTORY', value: (member) => member.directoryId },
-        { title: 'END OFFSET', value: (member) => (member.logEndOffset < 0 ? null : member.logEndOffset) },
+        ...progressColumns,
+        // Until a member responds, the leader counts from its own election.
         {
-          title: 'LAG',
-          value: ({ logEndOffset }) => (logEndOffset < 0 ? null : Math.max(0, leaderEnd - logEndOffset)),
+          title: 'LAST FETCH MS AGO',
+          value: (member) => (member.lag === null ? null : since(member.lastFetchTimestamp)),
         },
-        { title: 'LAST FETCH MS AGO', value: (member) => since(member.lastFetchTimestamp) },
         { title: 'CAUGHT UP MS AGO', value: (member) => since(member.lastCaughtUpTimestamp) },
       ],
-      members,
+      memberRows(quorum),
     )
   )
 }

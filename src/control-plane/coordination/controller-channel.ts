@@ -23,7 +23,7 @@ export interface QuorumMember {
   readonly directoryId: Uuid
   /** `host:port` where other nodes reach it; null where that isn't known. */
   readonly endpoint: string | null
-  /** Next offset of its log to be written, as far as the leader knows; exclusive. */
+  /** Next offset of its log to be written, as far as the leader knows; exclusive. -1 if it does not know. */
   readonly logEndOffset: Offset
   /** Time since the last contact, and since it was last caught up. Null if that has not happened in this term. */
   readonly lastContactMs: number | null

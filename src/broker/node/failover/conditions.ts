@@ -25,7 +25,11 @@ export function conditionsOf(
   }
   if (slowIds.length > 0) {
     const subject = slowIds.length === 1 ? `Follower ${slowIds[0]} is` : `Followers ${listText(slowIds)} are`
-    conditions.push({ kind: 'slow-follower', message: `${subject} slow, and kept out of ISRs`, isCritical: false })
+    conditions.push({
+      kind: 'slow-follower',
+      message: `${subject} slow or down, and kept out of ISRs`,
+      isCritical: false,
+    })
   }
   for (const id of divergedIds) {
     const message = `Node ${id} was stopped, because its metadata log has diverged from the majority's`

@@ -117,11 +117,13 @@ export class LeaderChannel implements ControllerChannel {
     const quorum = this.#raft.describe()
     if (quorum === undefined) return notLeader
     const { leaderId, term, commitIndex, voters, observers } = quorum
+    // A member that has confirmed no entry in this term may have any number of them.
+    const endOffsetOf = (lastIndex: number) => (lastIndex === 0 ? -1 : lastIndex + 1)
     const memberOf = (member: MemberState): QuorumMember => ({
       id: member.id as number as BrokerId,
       directoryId: member.directoryId,
       endpoint: member.endpoint ?? null,
-      logEndOffset: (member.id === leaderId ? quorum.lastIndex : member.matchIndex) + 1,
+      logEndOffset: endOffsetOf(member.id === leaderId ? quorum.lastIndex : member.matchIndex),
       lastContactMs: member.lastContactMs,
       lastCaughtUpMs: member.lastCaughtUpMs,
     })

@@ -88,12 +88,15 @@ function Quorum({ voters, observers, leaderId, leaderEpoch, highWatermark, leade
             title: 'Behind',
             class: 'number',
             value: ({ logEndOffset }) => (logEndOffset < 0 ? null : Math.max(0, highWatermark - logEndOffset)),
+            cell: ({ logEndOffset }) =>
+              logEndOffset < 0 ? 'unknown' : numberText(Math.max(0, highWatermark - logEndOffset)),
           },
           {
             title: 'Last contact',
             class: 'number',
             value: (member) => -member.lastFetchTimestamp,
-            cell: (member) => ago(member.lastFetchTimestamp),
+            // Until a member responds, the leader counts from its own election.
+            cell: (member) => (member.logEndOffset < 0 ? 'unknown' : ago(member.lastFetchTimestamp)),
           },
         ]}
       />

@@ -101,7 +101,7 @@ describe('checkHealth', () => {
     const conditions = conditionsOf(false, { ...well, trouble: 'disk' }, [3 as BrokerId])
     expect(await check('ready', { conditions })).toMatchObject({
       ok: true,
-      warnings: ['A disk has stalled', 'Follower 3 is slow, and kept out of ISRs'],
+      warnings: ['A disk has stalled', 'Follower 3 is slow or down, and kept out of ISRs'],
     })
   })
 

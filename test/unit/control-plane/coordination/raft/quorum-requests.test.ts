@@ -44,7 +44,9 @@ test('the quorum is described by its leader only, ends of logs as next offsets',
     mayBeStored: false,
   })
   const voters = [member(1, 0), member(2, 40, { endpoint: 'b:9093' })]
-  const { leader } = channel({ quorum: { voters, observers: [member(3, null)] } })
+  const { leader } = channel({
+    quorum: { voters, observers: [member(3, null), { ...member(4, 10), matchIndex: 0 as never }] },
+  })
   const facts = (id: number, logEndOffset: number, contactMs: number | null, endpoint: string | null = null) => {
     return { id, directoryId: uuid(id), endpoint, logEndOffset, lastContactMs: contactMs, lastCaughtUpMs: contactMs }
   }
@@ -56,7 +58,7 @@ test('the quorum is described by its leader only, ends of logs as next offsets',
       term: 3,
       highWatermark: 7,
       voters: [facts(1, 8, 0), facts(2, 7, 40, 'b:9093')],
-      observers: [facts(3, 7, null)],
+      observers: [facts(3, 7, null), facts(4, -1, 10)],
     },
   })
 })
