@@ -83,7 +83,12 @@ test.each([
 test('a broker that lacks processor time is named', async () => {
   const { bench } = await startStage([1])
   expect(reportText([{ name: '', result: await bench() }])).not.toContain('lacked')
-  using _ = replacing(LoadWatch, 'report', (report) => ({ ...report(), busyShare: 1, throttledShare: 0.7, clientShare: 0.3 }))
+  using _ = replacing(LoadWatch, 'report', (report) => ({
+    ...report(),
+    busyShare: 1,
+    throttledShare: 0.7,
+    clientShare: 0.3,
+  }))
   const result = await bench({ durationMs: 4000 })
   expect(result.steps.at(-1)!.throttledBrokers).toEqual([1])
   expect(reportText([{ name: '', result }])).toContain('Broker 1 lacked processor time')
