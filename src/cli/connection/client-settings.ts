@@ -41,6 +41,6 @@ export async function targetOf(options: TargetOptions): Promise<Target> {
 /** The parser is loaded late, because most commands run without client settings. */
 async function parse(properties: Properties, fileName: string | undefined) {
   const { parseClientSettings } = await import('../../foundation/config/index.ts')
-  const { readSettingsFile } = await import('../local-files/settings-files.ts')
-  return parseClientSettings(properties, { fileName, env: process.env, readFile: readSettingsFile })
+  const { readTextFile } = await import('../local-files/settings-files.ts')
+  return parseClientSettings(properties, { fileName, env: process.env, readFile: readTextFile })
 }

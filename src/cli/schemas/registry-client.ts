@@ -5,7 +5,7 @@ import { messageOf, RookeryError } from '../../foundation/base/index.ts'
 import { parseRegistryClientSettings, type RegistryClientSettings } from '../../foundation/config/index.ts'
 import { loadTlsIdentity, machineFiles, TlsError, tlsText, tokenSource } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
-import { readSettingsFile } from '../local-files/settings-files.ts'
+import { readTextFile } from '../local-files/settings-files.ts'
 import { readProperties } from '../settings.ts'
 
 export interface RegistryOptions {
@@ -39,7 +39,7 @@ export class RegistryClient {
   /** Throws `ConfigError`, `UsageError`. */
   static async open({ url, commandConfig, timeout }: RegistryOptions): Promise<RegistryClient> {
     const fileName = commandConfig || undefined
-    const input = { fileName, env: process.env, readFile: readSettingsFile }
+    const input = { fileName, env: process.env, readFile: readTextFile }
     const settings = parseRegistryClientSettings(await readProperties(fileName), input)
     // A file describes some cluster, so its login must not go to the default address.
     const list = url ?? settings.urls ?? (fileName === undefined ? 'http://localhost:8081' : undefined)

@@ -8,7 +8,7 @@ import {
   type ParsedConfig,
 } from '../../foundation/config/index.ts'
 import type { Logger, LogLevel } from '../../foundation/telemetry/index.ts'
-import { configInputOf, readSettingsFile } from '../local-files/settings-files.ts'
+import { configInputOf, readSettingsFile, readTextFile } from '../local-files/settings-files.ts'
 
 export interface StartOptions {
   readonly nodes?: number
@@ -70,7 +70,7 @@ export async function readSettings<Config extends ParsedConfig>(
   ]
   const { usersFile, user: userTexts = [] } = options
   const users = [
-    ...(config?.saslListeners.size ? bitnamiUsers({ env: process.env, readFile: readSettingsFile }) : []),
+    ...(config?.saslListeners.size ? bitnamiUsers({ env: process.env, readFile: readTextFile }) : []),
     ...((await collect(() => usersFile && parseUserLines(readSettingsFile(usersFile), usersFile))) || []),
     ...((await collect(() => parseUserLines(process.env.ROOKERY_USERS ?? '', 'ROOKERY_USERS'))) ?? []),
     ...((await collect(() => userTexts.map((text) => parseUser(text, '--user')))) ?? []),

@@ -1,5 +1,5 @@
 import { basename, join, normalize, sep } from 'node:path'
-import { messageOf } from '../base/index.ts'
+import { commentLines, messageOf } from '../base/index.ts'
 import type { TextPart } from '../platform/index.ts'
 import { type ConfigProblem, shortened } from './config-error.ts'
 import { type Property, parseProperties } from './properties.ts'
@@ -57,7 +57,7 @@ export class ConfigProviders {
         return { text: this.#variable(provider, key) }
       case `${kafkaPackage}FileConfigProvider`: {
         const file = { path, property: key }
-        return { text: textInFile(file, this.#read(provider, path)), file }
+        return { text: textInFile(file, this.#read(provider, path, commentLines)), file }
       }
       case `${kafkaPackage}DirectoryConfigProvider`:
         if (basename(key) !== key) throw new Error(`${key} is not a file name`)
@@ -80,13 +80,13 @@ export class ConfigProviders {
     return text
   }
 
-  #read(provider: string, path: string): string {
+  #read(provider: string, path: string, comments?: RegExp): string {
     const allowed = elementsOf(this.#setting(`.${provider}.param.allowed.paths`))
     if (allowed.length > 0 && !allowed.some((each) => normalize(path + sep).startsWith(normalize(each + sep)))) {
       throw new Error(`${path} is outside config.providers.${provider}.param.allowed.paths`)
     }
     if (this.#input.readFile === undefined) throw new Error('an embedded broker does not read settings from files')
-    return this.#input.readFile(path)
+    return this.#input.readFile(path, comments)
   }
 
   #isListed(provider: string): boolean {

@@ -18,8 +18,8 @@ export interface ConfigInput {
   readonly env?: Environment | undefined
   /** This machine's name. A node of a cluster advertises it for an advertised listener without a host. */
   readonly hostName?: string | undefined
-  /** Reads a file for a config provider; throws if it cannot. */
-  readonly readFile?: ((path: string) => string) | undefined
+  /** Reads a file for a config provider; throws if it cannot. `comments` is for `decodeTextFile`. */
+  readonly readFile?: ((path: string, comments?: RegExp) => string) | undefined
   /** `key=value` texts of a command line (a later one wins), or values by key of a program. */
   readonly overrides?: readonly string[] | Readonly<Record<string, SettingValue>> | undefined
   /** Weaker than everything else that is set, but stronger than the built-in defaults. */

@@ -1,26 +1,28 @@
 import { expect, test } from 'vitest'
-import { byteOrderMarkOf, decodeTextFile } from '../../../../src/foundation/base/index.ts'
+import { commentLines, decodeTextFile } from '../../../../src/foundation/base/index.ts'
 
 const text = 'broker.rack=Köln\r\n'
+const latin1 = (content: string) => Buffer.from(content, 'latin1')
+
+test.each(['', '\ufeff'])('decodes UTF-8, and drops its byte order mark %j', (mark) => {
+  expect(decodeTextFile(Buffer.from(mark + text))).toBe(text)
+  expect(decodeTextFile(Buffer.from(mark))).toBe('')
+})
 
 test.each([
-  ['UTF-8', Buffer.from(text), undefined],
-  ['UTF-8 with a mark', Buffer.from(`\ufeff${text}`), 'UTF-8'],
-  ['Latin-1', Buffer.from(text, 'latin1'), undefined],
-  ['UTF-16LE', Buffer.from(text, 'utf16le'), undefined],
-  ['UTF-16BE', Buffer.from(text, 'utf16le').swap16(), undefined],
-  ['UTF-16LE with a mark', Buffer.from(`\ufeff${text}`, 'utf16le'), 'UTF-16LE'],
-  ['UTF-16BE with a mark', Buffer.from(`\ufeff${text}`, 'utf16le').swap16(), 'UTF-16BE'],
-])('decodes %s', (_, bytes, marked) => {
-  expect(decodeTextFile(bytes)).toBe(text)
-  expect(byteOrderMarkOf(bytes)?.encoding).toBe(marked)
+  ['Latin-1', latin1(text)],
+  ['UTF-16LE', Buffer.from(text, 'utf16le')],
+  ['UTF-16BE', Buffer.from('a=b', 'utf16le').swap16()],
+  ['UTF-16LE with a mark', Buffer.from(`\ufeff# a\n${text}`, 'utf16le')],
+])('refuses %s', (_, bytes) => {
+  expect(() => decodeTextFile(bytes, commentLines)).toThrow('line 1 is not UTF-8: save the file as UTF-8')
 })
 
-test('a Latin-1 line leaves the UTF-8 lines around it intact', () => {
-  expect(decodeTextFile(Buffer.concat([Buffer.from('# für\n', 'latin1'), Buffer.from(text)]))).toBe(`# für\n${text}`)
-})
-
-test('decodes an empty file and a cut one', () => {
-  expect(decodeTextFile(Buffer.alloc(0))).toBe('')
-  expect(decodeTextFile(Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]))).toBe('a\ufffd')
+test('a stray byte is harmless only in a comment', () => {
+  expect(decodeTextFile(Buffer.concat([latin1(' # für\r\n'), Buffer.from(text)]), commentLines)).toBe(
+    ` # f?r\r\n${text}`,
+  )
+  expect(() => decodeTextFile(latin1('# für\r\na=b\r\nc=ü'), commentLines)).toThrow('line 3 ')
+  expect(() => decodeTextFile(latin1('password=a\\\r\n#ü'), commentLines)).toThrow('line 2 ')
+  expect(() => decodeTextFile(latin1('#ü'))).toThrow('line 1 ')
 })
