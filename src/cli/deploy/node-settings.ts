@@ -46,8 +46,27 @@ export function mergedSettings(
     repeated.flatMap(({ start, end }) => ownLines.slice(start, end)),
     ownLines.slice(generatedEnd),
   ]
-  const lines = parts.flatMap((part) => (part.length === 0 ? [] : [...part, { line: '', location: ownName }]))
+  const lines = parts.flatMap((part, index) =>
+    part.length === 0
+      ? []
+      : [...withoutOverridden(part, parts.slice(index + 1).flat()), { line: '', location: ownName }],
+  )
   return { settings: lines.map(({ line }) => line).join('\n'), locations: lines.map(({ location }) => location) }
+}
+
+interface MergedLine {
+  readonly line: string
+  readonly location: string
+}
+
+/** Turns the lines that a later part overrides into comments. The node would take such a repeat for a mistake. */
+function withoutOverridden(part: readonly MergedLine[], later: readonly MergedLine[]): MergedLine[] {
+  const textOf = (lines: readonly MergedLine[]) => lines.map(({ line }) => `${line}\n`).join('')
+  const overriding = settingsOf(textOf(later))
+  const overridden = entriesOf(textOf(part)).filter(({ key }) => overriding.has(key))
+  return part.map((each, index) =>
+    overridden.some(({ start, end }) => index >= start && index < end) ? { ...each, line: `# ${each.line}` } : each,
+  )
 }
 
 export function changedKeys(before: Settings, after: Settings): string[] {

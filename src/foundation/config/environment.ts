@@ -1,11 +1,13 @@
+import { isBitnami } from './compat/bitnami-security.ts'
 import { isForeignKey } from './compat/foreign-keys.ts'
 import { imageVariable } from './compat/image-defaults.ts'
 import { isKafkaBrokerKey } from './compat/kafka-keys.ts'
+import { reviewUnknownVariables } from './compat/undeclared-keys.ts'
 import { shortened } from './config-error.ts'
 import { brokerKeyByName, clusterIdPattern } from './keys/broker-keys.ts'
 import { equivalentBrokerKeys } from './keys/topic-keys.ts'
 import { unescapeValue } from './properties.ts'
-import type { Environment, Setting } from './setting.ts'
+import type { Environment, Findings, Setting } from './setting.ts'
 
 /** From the weakest to the strongest: the images of Apache and Confluent, Bitnami's image, Rookery. */
 const prefixes = ['KAFKA_', 'KAFKA_CFG_', 'ROOKERY_']
@@ -17,6 +19,10 @@ const otherVariables =
 /** Applications use these names for their Kafka clients, with other meanings and values. */
 const ambiguousVariables =
   /^KAFKA_(SSL_.+|COMPRESSION_.+|(FETCH|MESSAGE)_MAX_BYTES|REQUEST_TIMEOUT_MS|CONNECTIONS_MAX_IDLE_MS|MAX_CONNECTIONS|LOG_DIR|CLUSTER_ID)$/
+
+/** The start scripts of Kafka's images read these, after `KAFKA_`. Rookery applies some of them, and has no use for the others. */
+const imageVariables =
+  /^(\w*OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|HOME|VERSION|(KRAFT_)?CLUSTER_ID|ENABLE_KRAFT|SSL_\w+_(FILENAME|CREDENTIALS)|(CLIENT|CONTROLLER|INTER_BROKER|CERTIFICATE)_(USER|PASSWORD)S?(_FILE)?)$/
 
 /** Any of these shows that the environment was written for a broker. */
 const brokerVariables = [
@@ -32,15 +38,28 @@ export function isBrokerEnvironment(env: Environment): boolean {
 }
 
 /** The settings in `KAFKA_`, `KAFKA_CFG_` and `ROOKERY_` variables, one for each key. */
-export function readEnvironment(all: Environment, warnings: string[]): Setting[] {
-  const env = isBrokerEnvironment(all) ? all : withoutAmbiguous(all, warnings)
-  let settings = readImageClusterId(env, warnings)
+export function readEnvironment(all: Environment, findings: Findings): Setting[] {
+  const isOfBroker = isBrokerEnvironment(all)
+  const env = isOfBroker ? all : withoutAmbiguous(all, findings.warnings)
+  let settings = readImageClusterId(env, findings.warnings)
+  const unknown: Setting[] = []
   for (const prefix of prefixes) {
-    const stronger = readVariables(env, prefix)
+    const variables = readVariables(env, prefix)
+    const stronger = variables.filter(({ key }) => prefix === 'ROOKERY_' || isBrokerKey(key))
     const replaced = new Set(stronger.flatMap(({ key }) => synonymsOf(key)))
     settings = [...settings.filter(({ key }) => !replaced.has(key)), ...stronger]
+    // In a developer's shell, an unknown `KAFKA_` variable is an application's.
+    if (isOfBroker || prefix === 'KAFKA_CFG_')
+      unknown.push(...variables.filter((each) => !stronger.includes(each) && !isOfImage(each, env)))
   }
+  reviewUnknownVariables(unknown, findings)
   return settings
+}
+
+/** Only Bitnami's image applies the `KAFKA_TLS_` variables. Elsewhere, one that requires client certificates would not. */
+function isOfImage({ location, text }: Setting, env: Environment): boolean {
+  if (location.startsWith('KAFKA_TLS_')) return isBitnami(env) || text.trim() !== 'required'
+  return imageVariables.test(location.replace(/^KAFKA_(CFG_)?/, ''))
 }
 
 function withoutAmbiguous(env: Environment, warnings: string[]): Environment {
@@ -57,7 +76,7 @@ function withoutAmbiguous(env: Environment, warnings: string[]): Environment {
 
 function readVariables(env: Environment, prefix: string): Setting[] {
   return Object.entries(env).flatMap(([name, text]): Setting[] => {
-    if (!name.startsWith(prefix) || text === undefined) return []
+    if (prefixes.findLast((each) => name.startsWith(each)) !== prefix || text === undefined) return []
     if (otherVariables.test(name) || isServiceLink(name, text)) return []
     const spelled = keyOf(name.slice(prefix.length))
     // Bitnami's image keeps the underscore in the names of these two listeners.
@@ -65,7 +84,8 @@ function readVariables(env: Environment, prefix: string): Setting[] {
     const key = prefix === 'KAFKA_CFG_' && isKafkaBrokerKey(joined) ? joined : spelled
     const setting: Setting = { key, text, source: 'environment', location: name }
     if (prefix === 'ROOKERY_') return [setting]
-    if (!isBrokerSetting(key, text)) return []
+    // Compose passes an unset variable on as an empty one. Only this key is emptied on purpose.
+    if (text.trim() === '' && !key.endsWith('ssl.endpoint.identification.algorithm')) return []
     return [keysWithEscapes.test(key) ? { ...setting, text: unescapeValue(text) } : setting]
   })
 }
@@ -85,10 +105,7 @@ function keyOf(name: string): string {
   return name.toLowerCase().replace(/_{1,3}/g, (run) => '._-'.charAt(run.length - 1))
 }
 
-/** Images and applications have `KAFKA_` variables of their own, so an unknown name is no mistake. */
-function isBrokerSetting(key: string, text: string): boolean {
-  // Compose passes an unset variable on as an empty one. Only this key is emptied on purpose.
-  if (text.trim() === '' && !key.endsWith('ssl.endpoint.identification.algorithm')) return false
+function isBrokerKey(key: string): boolean {
   return isKafkaBrokerKey(key) || isForeignKey(key) || isOwnKey(key)
 }
 

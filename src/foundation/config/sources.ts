@@ -1,9 +1,12 @@
 import { messageOf, splitSetting } from '../base/index.ts'
 import { applyBitnamiSecurity } from './compat/bitnami-security.ts'
+import { hasLaxDefault } from './compat/guarding-keys.ts'
 import { applyImageDefaults, imageVariable } from './compat/image-defaults.ts'
+import { isKnownKey, withoutListener } from './compat/undeclared-keys.ts'
 import { type ConfigProblem, shortened } from './config-error.ts'
 import { readEnvironment } from './environment.ts'
-import { parseProperties } from './properties.ts'
+import { brokerKeyByName } from './keys/broker-keys.ts'
+import { type Property, parseProperties } from './properties.ts'
 import type { Environment, Findings, Setting } from './setting.ts'
 
 /** A value as a program writes it; lists are joined with commas. */
@@ -35,8 +38,8 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
   for (const [key, value] of Object.entries(input.defaults ?? {})) {
     add({ key, text: String(value), source: 'default', location: 'the defaults' })
   }
-  readFile(input.file ?? '', input.fileName ?? 'server.properties', add, problems)
-  for (const setting of readEnvironment(input.env ?? {}, warnings)) add(setting)
+  readFile(input.file ?? '', input.fileName ?? 'server.properties', add, { problems, warnings })
+  for (const setting of readEnvironment(input.env ?? {}, { problems, warnings })) add(setting)
   readOverrides(input.overrides ?? [], add, problems)
   const imageLogDirs = input.env?.[imageVariable]
   if (imageLogDirs) applyImageDefaults(settings, imageLogDirs, { problems, warnings })
@@ -44,14 +47,33 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
   return settings
 }
 
-function readFile(text: string, fileName: string, add: (setting: Setting) => void, problems: ConfigProblem[]): void {
+function readFile(text: string, fileName: string, add: (setting: Setting) => void, findings: Findings): void {
   try {
-    for (const { line, ...property } of parseProperties(text)) {
+    const properties = parseProperties(text)
+    for (const { line, ...property } of properties) {
       add({ ...property, source: 'file', location: `${fileName} line ${line}` })
     }
+    for (const lines of Map.groupBy(properties, ({ key }) => key).values()) reviewRepeats(lines, fileName, findings)
   } catch (error) {
-    problems.push({ key: undefined, message: `${fileName} is not a valid properties file: ${messageOf(error)}` })
+    const message = `${fileName} is not a valid properties file: ${messageOf(error)}`
+    findings.problems.push({ key: undefined, message })
   }
+}
+
+/**
+ * The last line of a key wins, and scripts rely on that when they append to Kafka's sample file. But whoever puts a year's
+ * retention at the top of that file has overlooked its own line, which would bring back the 7 days.
+ */
+function reviewRepeats(lines: readonly Property[], fileName: string, { problems, warnings }: Findings): void {
+  const { key, text, line } = lines.at(-1)!
+  const lost = lines.findLast((each) => each.text.trim() !== text.trim())
+  if (lost === undefined || (!isKnownKey(key) && !brokerKeyByName.has(key))) return
+  const declared = brokerKeyByName.get(withoutListener(key))
+  const isDefault = [declared?.defaultText, declared?.kafkaDefaultText].includes(text.trim().toLowerCase())
+  const subject = `${key} is set in ${fileName} line ${lost.line} and again in ${fileName} line ${line}`
+  if (hasLaxDefault(key) && isDefault) {
+    problems.push({ key, message: `${subject}, which would bring back the default. Remove one of the lines` })
+  } else warnings.push(`${subject}; the later line counts`)
 }
 
 function readOverrides(

@@ -92,7 +92,7 @@ function secretOf(name: string, { env = {}, readFile }: Surroundings): string | 
   }
 }
 
-function isBitnami(env: Environment): boolean {
+export function isBitnami(env: Environment): boolean {
   return Object.keys(env).some((name) => name.startsWith('KAFKA_CFG_'))
 }
 

@@ -4,6 +4,7 @@ import { brokerKeyByName } from '../keys/broker-keys.ts'
 import { brokerSynonymsOf, topicKeys } from '../keys/topic-keys.ts'
 import type { Findings, Setting } from '../setting.ts'
 import { isForeignKey, replacedKeys } from './foreign-keys.ts'
+import { isGuardingKey } from './guarding-keys.ts'
 import { isKafkaBrokerKey, kafkaBrokerKeys } from './kafka-keys.ts'
 
 const realKeys = [...new Set([...brokerKeyByName.keys(), ...kafkaBrokerKeys])]
@@ -20,9 +21,6 @@ const alwaysOnKeys: ReadonlyMap<string, string> = new Map([
   ['connections.close.deleted.users', 'deleting a SCRAM user closes its connections'],
   ['mirror.settings.protected', "a change of a topic's mirror.* settings needs Alter on the cluster"],
 ])
-
-/** No plug-in has such keys, and a mistyped one would leave records unprotected. */
-const guardingKeys = /^(listeners?\.name\.|log\.retention\.|authorizer\.class)/
 
 /** Reports the settings that Rookery does not declare. Returns the keys that are ignored without a warning of their own. */
 export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, findings: Findings): string[] {
@@ -48,7 +46,7 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
     const replacement = replacedKeys.get(key)
     // A file may configure any plug-in of Kafka. Overrides and ROOKERY_ variables are written for Rookery.
     const isOfPlugIn = () =>
-      source === 'file' && isSettingsFile && !guardingKeys.test(key) && intendedKeyOf(key) === undefined
+      source === 'file' && isSettingsFile && !isGuardingKey(key) && intendedKeyOf(key) === undefined
     if (alwaysOnKeys.has(key)) {
       const message = `${key} (${location}) cannot be turned off: ${alwaysOnKeys.get(key)}. Remove the setting`
       if (!isTrue(setting.text.trim())) problems.push({ key, message })
@@ -60,6 +58,18 @@ export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, fin
     else problems.push({ key, message: unknownKeyMessage(setting, problems.length < maxListedProblems) })
   }
   return unused
+}
+
+/** Reports the `KAFKA_` variables of a broker's environment that are no settings. Their values may be secrets. */
+export function reviewUnknownVariables(variables: readonly Setting[], { problems, warnings }: Findings): void {
+  const unused: string[] = []
+  for (const setting of variables) {
+    const { key, location } = setting
+    if (isGuardingKey(key) || isGuardingKey(intendedKeyOf(key) ?? '')) {
+      problems.push({ key, message: unknownKeyMessage(setting, problems.length < maxListedProblems) })
+    } else unused.push(location)
+  }
+  if (unused.length > 0) warnings.push(`${unused.sort().join(', ')}: ignored, because no setting has such a name`)
 }
 
 /** True for a key of any version or known distribution of Kafka, and for a former one of Rookery. */

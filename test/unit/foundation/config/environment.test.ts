@@ -152,3 +152,71 @@ describe('the image', () => {
     expect(parse({ CLUSTER_ID: clusterId }).values.clusterId).toBeNull()
   })
 })
+
+describe("an unknown variable in a broker's environment", () => {
+  const broker = { KAFKA_NODE_ID: '1' }
+
+  test.each([
+    'LOG_RETENTION_DAYS',
+    'LOG_RETENTION',
+    'LOG_RETENSION_HOURS',
+    'RETENTION_MS',
+    'CLEANUP_POLICY',
+    'OFFSETS_RETENTION_DAYS',
+    'MIN_ISR',
+    'DEFAULT_REPLICATION',
+    'SSL_CLIENT_AUTHENTICATION',
+    'SSL_CLIENT_AUTH_REQUIRED',
+    'TLS_CLIENT_AUTH',
+    'LISTENER_NAME_SSL_SSL_CLIENT_AUTHENTICATION',
+    'LISTENER_SECURITY_PROTOCOL',
+    'AUTHORIZER_CLASS',
+    'AUTHORISER_CLASS_NAME',
+    'SUPERUSERS',
+    'CFG_LOG_RETENTION_DAYS',
+  ])('is refused if it nearly guards data or access: KAFKA_%s', (name) => {
+    const start = () => parse({ ...broker, [`KAFKA_${name}`]: 'required' })
+    expect(start).toThrow(`(KAFKA_${name})`)
+    expect(start).not.toThrow('=required')
+    expect(parse({ ...broker, [`KAFKA_${name}`]: '' }).warnings).toEqual([])
+  })
+
+  test('is otherwise named in one line, without its value', () => {
+    const env = { KAFKA_TOPIC: 'a', KAFKA_SASL_PASSWORD: 'secret', KAFKA_SSL: 'true', KAFKA_NUM_PARTITION: '3' }
+    expect(parse({ ...broker, ...env }).warnings).toEqual([
+      'KAFKA_NUM_PARTITION, KAFKA_SASL_PASSWORD, KAFKA_SSL, KAFKA_TOPIC: ignored, because no setting has such a name',
+    ])
+  })
+
+  test("is skipped if it is an image's own", () => {
+    const names = ['OPTS', 'HEAP_OPTS', 'JMX_PORT', 'LOG4J_LOGGERS', 'CLIENT_USERS', 'TLS_TYPE', 'TLS_CLIENT_AUTH']
+    const env = Object.fromEntries(names.map((name) => [`KAFKA_${name}`, 'required']))
+    expect(parse({ ...broker, KAFKA_CFG_NODE_ID: '1', ...env }).warnings).toEqual([])
+  })
+})
+
+describe('a key that a file repeats', () => {
+  test.each([
+    ['log.retention.hours', '8760', '168'],
+    ['log.cleanup.policy', 'compact', 'delete'],
+    ['min.insync.replicas', '2', '1'],
+    ['ssl.client.auth', 'required', 'NONE'],
+    ['authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', ''],
+  ])('is refused with both lines if %s gets its default back', (key, first, last) => {
+    expect(() => parseConfig({ file: `${key}=${first}\nnum.partitions=1\n${key} = ${last} \n` })).toThrow(
+      `${key} is set in server.properties line 1 and again in server.properties line 3, which would bring back the default`,
+    )
+  })
+
+  test("only gets a warning where a script has appended to Kafka's sample", () => {
+    const sample = 'log.retention.hours=168\noffsets.topic.replication.factor=1\nnum.partitions=1\n'
+    const file = `${sample}log.retention.hours=8760\noffsets.topic.replication.factor=3\nnum.partitions=1\n`
+    const { warnings, topicDefaults } = parseConfig({ file })
+    expect(warnings.filter((warning) => warning.endsWith('the later line counts'))).toHaveLength(2)
+    expect(topicDefaults.retentionMs).toBe(8760 * 3_600_000)
+  })
+})
+
+test('a file with a wrong form of ssl.client.auth is refused', () => {
+  expect(() => parseConfig({ file: 'ssl.client.authentication=required' })).toThrow('is not a Kafka or Rookery setting')
+})

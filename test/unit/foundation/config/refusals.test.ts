@@ -42,7 +42,9 @@ describe('a PLAINTEXT controller listener', () => {
     'node.id=1',
     `process.roles=${roles}`,
     `listeners=${roles.replace('broker', `SASL_PLAINTEXT://${host}:9092`).replace('controller', `CONTROLLER://${host}:9093`)}`,
-    `controller.quorum.voters=${roles === 'broker' ? 2 : 1}@${host}:9093`,
+    ...(more.some((line) => line.startsWith('controller.quorum.voters='))
+      ? []
+      : [`controller.quorum.voters=${roles === 'broker' ? 2 : 1}@${host}:9093`]),
     'controller.listener.names=CONTROLLER',
     'sasl.enabled.mechanisms=PLAIN',
     'sasl.mechanism.inter.broker.protocol=PLAIN',
