@@ -155,10 +155,21 @@ export async function remove(names: readonly string[], options: DeleteOptions): 
   const question = `Delete ${counted(names.length, 'topic')} with all records (${names.join(', ')})?`
   if (options.yes !== true && !(await confirmed(question))) return
   await withCluster(options, async (cluster) => {
+    await refuseInternalTopics(cluster, names)
     const deleted = await deleteTopics(cluster, names)
     const tolerated = options.ifExists === true ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : undefined
     await showOutcomes(cluster, options, deleted, tolerated, ({ name }) => `Topic ${printable(name)} deleted`)
   })
+}
+
+/** Kafka would delete them, and every group would lose its offsets. Only a teardown of all topics loses nothing by that. */
+async function refuseInternalTopics(cluster: Cluster, names: readonly string[]): Promise<void> {
+  const { isInternalTopic } = await import('../../foundation/config/index.ts')
+  const internal = names.find(isInternalTopic)
+  if (internal === undefined || new Set(await matchingTopics(cluster, ['*'])).isSubsetOf(new Set(names))) return
+  throw new UsageError(
+    `${internal} holds the state of all groups or transactions, so it cannot be deleted while other topics stay. Delete the groups instead`,
+  )
 }
 
 export interface DescribeOptions extends TopicsOptions {
