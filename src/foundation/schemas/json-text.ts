@@ -43,6 +43,19 @@ export function integerOf(value: unknown): bigint | undefined {
   return /^-?\d{1,400}$/.test(digits) ? BigInt(digits) : undefined
 }
 
+/** Like `integerOf`, but also for `1200.0` and `1.2e3`. pandas writes a column of whole numbers so, once it has a gap. */
+export function wholeNumberOf(value: unknown): bigint | undefined {
+  const text = numberOf(value) === undefined ? '' : JSON.stringify(value)
+  const [, whole, fraction = '', exponent = 0] =
+    /^(-?\d{1,400})(?:\.(\d{1,400}))?(?:e([+-]?\d{1,3}))?$/i.exec(text) ?? []
+  if (whole === undefined) return undefined
+  const digits = BigInt(whole + fraction)
+  const shift = Number(exponent) - fraction.length
+  const scale = 10n ** BigInt(Math.abs(shift))
+  if (shift >= 0) return digits * scale
+  return digits % scale === 0n ? digits / scale : undefined
+}
+
 /**
  * JSON text in which `1.50`, `1.5` and `15E-1` are spelled alike. A client parses its schema and prints it again, so
  * it sends its own spelling of each double. Integers keep all their digits.

@@ -1,4 +1,4 @@
-import { integerOf, isJsonObject, numberOf } from '../json-text.ts'
+import { integerOf, isJsonObject, numberOf, wholeNumberOf } from '../json-text.ts'
 import { Budget, checkDataSize, checkDepth } from '../limits.ts'
 import { invalidData, RefusalError, shown } from '../refusal.ts'
 import { isAmbiguous, isNonFinite, isWrappedNonFinite, jsonTypeOf } from './decode.ts'
@@ -89,7 +89,13 @@ class Encoder {
     this.#budget.spend(type.branches.length >> 2)
     const entries = isJsonObject(value) ? Object.entries(value) : []
     const [name, inner] = entries.length === 1 ? entries[0]! : []
-    const plain = type.branches.filter((branch) => mayHold(branch, value)).map((branch) => ({ branch, value }))
+    // `1200.0` fits a long too, but its spelling chooses a double if there is one.
+    const comesLast = ({ kind }: AvroType) =>
+      Number((kind === 'int' || kind === 'long') && integerOf(value) === undefined)
+    const plain = type.branches
+      .filter((branch) => mayHold(branch, value))
+      .sort((left, right) => comesLast(left) - comesLast(right))
+      .map((branch) => ({ branch, value }))
     const wrapped = type.branches
       .filter((branch) => typeName(branch) === name)
       .map((branch) => ({ branch, value: inner }))
@@ -122,7 +128,7 @@ class Encoder {
       case 'int':
       case 'long': {
         const bits = type.kind === 'int' ? 32 : 64
-        const integer = integerOf(value)
+        const integer = wholeNumberOf(value)
         if (integer === undefined || BigInt.asIntN(bits, integer) !== integer) {
           throw mismatch(path, value, `a whole number of ${bits} bits`)
         }

@@ -1,6 +1,6 @@
 import type { DescField, DescFile, DescMessage, JsonValue } from '@bufbuild/protobuf'
 import { messageOf } from '../../base/index.ts'
-import { integerOf, isJsonObject, numberOf } from '../json-text.ts'
+import { integerOf, isJsonObject, numberOf, wholeNumberOf } from '../json-text.ts'
 import { Budget, checkDataSize, checkDepth } from '../limits.ts'
 import { invalidData, limitExceeded, RefusalError, shown } from '../refusal.ts'
 import type { MessageChoice, SchemaExample } from '../types.ts'
@@ -207,7 +207,7 @@ function plainJson(value: unknown, shape: JsonShape, budget: Budget, objectSteps
   const number = numberOf(value)
   if (number === undefined) return value as JsonValue
   // A double that prints as these digits loses none of them.
-  const digits = integerOf(value)?.toString()
+  const digits = (isAnyJson ? integerOf(value) : wholeNumberOf(value))?.toString()
   return Number.isSafeInteger(number) || (isAnyJson && String(number) === digits) ? number : (digits ?? number)
 }
 

@@ -227,3 +227,21 @@ test('an Avro union of 1,500 records can gain one', async () => {
   const union = (length: number) => avro(Array.from({ length }, (_, index) => ({ ...order(), name: `E${index}` })))
   expect(await reasonsOf(union(1501), union(1500))).toEqual([])
 })
+
+describe('a whole number with a fraction or an exponent', () => {
+  const encoded = async (type: unknown, json: string) =>
+    Buffer.from(await resultOf(engine.encode({ source: avro(type), json })))
+
+  test.each([
+    ['1200.0', '1200'],
+    ['1.2E3', '1200'],
+    ['-9007199254740993.00', '-9007199254740993'],
+  ])('%s is the long %s', async (json, plain) => {
+    expect(await encoded(['null', 'long'], json)).toEqual(await encoded(['null', 'long'], plain))
+  })
+
+  test('is a double where the union has one, and 1200.5 is no long', async () => {
+    expect((await encoded(['long', 'double'], '1200.0'))[0]).toBe(2)
+    await expect(encoded('"long"', '1200.5')).rejects.toThrow()
+  })
+})
