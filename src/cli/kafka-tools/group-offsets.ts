@@ -33,10 +33,13 @@ export interface OffsetOptions {
 
 /** As in Kafka, a time without a zone is UTC. */
 export function parseDateTime(text: string): number {
-  const [, local, zone = 'Z'] = /^(\d{4}-\d\d-\d\dT[\d:.]+)(Z|[+-][\d:]+)?$/.exec(text) ?? []
-  const timestamp = Date.parse(`${local}${zone.length === 3 ? `${zone}:00` : zone}`)
-  if (!(timestamp >= 0)) throw new InvalidArgumentError('Expected a time such as 2026-01-31T12:00:00.000.')
-  return timestamp
+  try {
+    const { epochMilliseconds } = Temporal.Instant.from(/T[\d:.]+$/.test(text) ? `${text}Z` : text)
+    if (epochMilliseconds >= 0) return epochMilliseconds
+  } catch {
+    // Reported below.
+  }
+  throw new InvalidArgumentError('Expected a time that the calendar has, such as 2026-01-31T12:00:00.000.')
 }
 
 /** Milliseconds of an ISO 8601 duration. */
