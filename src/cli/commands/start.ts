@@ -42,7 +42,7 @@ async function serve(options: StartOptions): Promise<void> {
     return parseConfig({ ...input, defaults, overrides: [...input.overrides, ...ofFlags] })
   })
   const { config } = settings
-  if (options.check === true) return await (await import('../start/check.ts')).checkStart(config)
+  if (options.check === true) return await (await import('../start/check.ts')).checkStart(settings)
   const style = logStyleOf(options)
   const logger = openLog(style)
   logSettings(config, logger, style.format)

@@ -5,26 +5,41 @@ import { createServer, type Server } from 'node:net'
 import { dirname, resolve, sep } from 'node:path'
 import { checkCertificates } from '../../broker/node/index.ts'
 import { checkControlPlaneStart } from '../../control-plane/coordination/index.ts'
-import { addressText, isEveryAddress, messageOf, RookeryError } from '../../foundation/base/index.ts'
+import { addressText, isEveryAddress, isTrue, messageOf, RookeryError } from '../../foundation/base/index.ts'
 import { ConfigError, type ParsedConfig } from '../../foundation/config/index.ts'
 import { createRealPlatform, directoryLockHolder, FileError, type Platform } from '../../foundation/platform/index.ts'
 import { readMetaProperties } from '../../storage/log/index.ts'
 import { note, write } from '../terminal/output.ts'
+import type { Settings } from './settings.ts'
 
 /** The settings have been parsed already. Throws `ConfigError` with all other problems. */
-export async function checkStart(config: ParsedConfig): Promise<void> {
+export async function checkStart({ config, topics }: Settings<ParsedConfig>): Promise<void> {
   const platform = createRealPlatform()
   const holder = await directoryLockHolder(resolve(config.metadataLogDir)).catch(() => undefined)
   const ofDirectories = await directoryProblems(config, platform)
   const problems = [
     ...(await checkCertificates(config, platform).then(() => [], problemsOf)),
     ...(ofDirectories.length > 0 ? ofDirectories : await metadataProblems(config, platform)),
+    ...topics.flatMap((topic) => topicProblems(topic, config)),
     ...(await portProblems(config, holder !== undefined)),
   ]
   for (const warning of config.warnings) note(`Warning: ${warning}`)
   if (config.unused.length > 0) note(`Warning: these Kafka settings have no effect: ${config.unused.join(', ')}`)
   if (problems.length > 0) throw new ConfigError(problems.map((message) => ({ key: undefined, message })))
   await write(`Node ${config.nodeId} can start${holder === undefined ? '' : ` once process ${holder} has stopped`}\n`)
+}
+
+/** The refusals of a declared topic that this node's settings decide. Others depend on the cluster's brokers and topics. */
+function topicProblems(
+  { name, replicationFactor, configs }: Settings<unknown>['topics'][number],
+  config: ParsedConfig,
+) {
+  const problems: string[] = []
+  if (config.isAlone && replicationFactor > 1)
+    problems.push(`Declared topic ${name}: a single node cannot have ${replicationFactor} replicas`)
+  if (isTrue(configs.get('remote.storage.enable')?.trim() ?? '') && !config.values.remoteLogStorageSystemEnable)
+    problems.push(`Declared topic ${name}: remote.storage.enable=true needs remote.log.storage.system.enable=true`)
+  return problems
 }
 
 function problemsOf(error: unknown): string[] {

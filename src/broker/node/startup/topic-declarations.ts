@@ -1,10 +1,11 @@
+import { maxRecordsPerRequest } from '../../../control-plane/controller/index.ts'
 import {
   type Admin,
   type CreateTopicRequest,
   type CreateTopicResult,
   untilOutcomeKnown,
 } from '../../../control-plane/coordination/index.ts'
-import { helpFor } from '../../../foundation/base/index.ts'
+import { helpFor, topicNameError } from '../../../foundation/base/index.ts'
 import { ConfigError, type ConfigProblem, shortened, validateTopicOverrides } from '../../../foundation/config/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
 import { isTooEarly } from './forming-cluster.ts'
@@ -102,6 +103,12 @@ export function topicRequests(declarations: readonly TopicDeclaration[], locatio
       configs = {},
     } = typeof declaration === 'string' ? parseDeclaration(declaration, location, problems) : declaration
     const texts = new Map(Object.entries(configs).map(([key, value]) => [key, String(value)]))
+    const nameError = topicNameError(name)
+    if (nameError !== undefined) problems.push({ key: undefined, message: `${location}: ${nameError}` })
+    if (1 + Number(partitions) + texts.size > maxRecordsPerRequest) {
+      const message = `${location}: topic ${name}: ${partitions} partitions: expected fewer than ${maxRecordsPerRequest}, its configs included`
+      problems.push({ key: undefined, message })
+    }
     const fault = validateTopicOverrides(texts)
     if (fault !== undefined) problems.push({ key: fault.key, message: `${location}: topic ${name}: ${fault.message}` })
     if (partitions !== -1 && (!Number.isInteger(partitions) || partitions < 1)) {
