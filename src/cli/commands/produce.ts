@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ensureScheduleTopic, knownOrCreated, TopicWriter } from '../../client/engine/index.ts'
+import { ensureScheduleTopic, knownOrCreated, partitionOfKey, TopicWriter } from '../../client/engine/index.ts'
 import { counted } from '../../foundation/base/index.ts'
 import { type Codec, filterHeaders } from '../../foundation/protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
@@ -26,6 +26,7 @@ export interface ProduceOptions extends ClusterCommandOptions {
   readonly null?: string
   readonly header?: readonly string[]
   readonly partition?: number
+  readonly partitionByKey?: boolean
   readonly max?: number
   /** Records in a second. */
   readonly rate?: number
@@ -92,6 +93,8 @@ function checkOptions(options: ProduceOptions): void {
   if (keySeparator !== undefined && key !== undefined) {
     throw new UsageError('--key cannot be used with --key-separator, which takes the key from each line')
   }
+  if (options.partitionByKey === true && options.partition !== undefined)
+    throw new UsageError('--partition-by-key cannot be used with --partition')
   if (json !== true) return
   if (keySeparator !== undefined) {
     throw new UsageError('--key-separator cannot be used with --json: use the key field')
@@ -115,7 +118,8 @@ function lineParser(options: ProduceOptions): LineParser {
   return ({ bytes, location }) => {
     try {
       const { record, partition } = read(bytes, location, format)
-      return { record, partition: options.partition ?? partition }
+      const isByKey = options.partitionByKey === true && record.key !== null
+      return { record, partition: options.partition ?? (isByKey ? undefined : partition) }
     } catch (error) {
       // A blank line is a value where the format allows that, and is skipped elsewhere.
       if (bytes.toString().trim() === '') return undefined
@@ -180,18 +184,19 @@ async function checkFile(options: ProduceOptions, parse: LineParser): Promise<Fi
 class LineProducer {
   readonly #input: LineInput
   readonly #producer: TopicWriter
-  readonly #options: Pick<ProduceOptions, 'max' | 'rate'>
+  readonly #options: Pick<ProduceOptions, 'max' | 'rate' | 'partition'>
   readonly #parse: LineParser
   readonly #progress = new Progress()
   readonly #startMs = performance.now()
   /** Lines that became records. */
   #count = 0
   #isStopped = false
+  #hasMisplacedKey = false
 
   constructor(
     input: LineInput,
     producer: TopicWriter,
-    options: Pick<ProduceOptions, 'max' | 'rate'>,
+    options: Pick<ProduceOptions, 'max' | 'rate' | 'partition'>,
     parse: LineParser,
   ) {
     this.#input = input
@@ -233,12 +238,24 @@ class LineProducer {
     const parsed = this.#parse(line)
     if (parsed === undefined) return
     this.#producer.add(parsed.record, parsed.partition)
+    this.#noteMisplacedKey(parsed, line.location)
     this.#count++
     if (this.#count >= max) this.#isStopped = true
     if (this.#producer.pendingBytes >= flushBytes) await this.#producer.flush()
     if (this.#input.stream !== process.stdin || !process.stdin.isTTY) {
       this.#progress.show(() => `${counted(this.#count, 'record')} sent`, this.#count / expectedCount)
     }
+  }
+
+  /** A replay into a topic with more partitions would leave a key's history in one partition, and its new records in another. */
+  #noteMisplacedKey({ record: { key }, partition }: LineRecord, location: string): void {
+    if (this.#hasMisplacedKey || !key || partition === undefined || this.#options.partition !== undefined) return
+    const byKey = partitionOfKey(key, this.#producer.partitionCount)
+    if (byKey === partition) return
+    this.#hasMisplacedKey = true
+    note(
+      `Warning: ${location} goes to its partition ${partition}, but Kafka's default partitioner sends its key to partition ${byKey}. If producers will write these keys to this topic, use --partition-by-key`,
+    )
   }
 
   /** Waits until the next record is due, and sends pending records meanwhile. */

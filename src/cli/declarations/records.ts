@@ -36,6 +36,10 @@ export function addProduce(program: Command): void {
     .option('--value-message <name>', 'the Protobuf message of values (default: the first in the schema)')
     .option('--null <text>', 'treat a key or value equal to this text as null; a null value is a tombstone')
     .option('-p, --partition <number>', 'write to this partition, regardless of the key', wholeNumber(0))
+    .option(
+      '--partition-by-key',
+      'with --json: ignore the partition of each line that has a key, as for a topic with more partitions',
+    )
     .option('-n, --max <count>', 'stop after this many lines', wholeNumber(1))
     .option('--rate <count>', 'maximum records per second', wholeNumber(1))
     .option('--delay <duration>', 'deliver each record this much later, through TOPIC.scheduled: 90s, 1h30m, 7d')

@@ -48,9 +48,22 @@ export function parseTextLine(line: Buffer, location: string, format: LineFormat
   }
   const at = line.indexOf(keySeparator)
   if (at < 0) throw new UsageError(`${location} has no ${JSON.stringify(keySeparator)} between a key and a value`)
-  const key = parsed(line.subarray(0, at), format.keyFormat, 'The key')
-  const value = parsed(line.subarray(at + Buffer.byteLength(keySeparator)), format.valueFormat, 'The value')
+  const [keyBytes, valueBytes] = [line.subarray(0, at), line.subarray(at + Buffer.byteLength(keySeparator))]
+  if (csvSeparators.has(keySeparator) && (isOpenQuote(keyBytes) || isOpenQuote(valueBytes))) {
+    throw new UsageError(
+      `${location} has a quoted CSV cell with a separator or a line break in it. --key-separator does not read quotes: convert the file to JSON lines, and use --json`,
+    )
+  }
+  const key = parsed(keyBytes, format.keyFormat, 'The key')
+  const value = parsed(valueBytes, format.valueFormat, 'The value')
   return { record: { timestamp, key, value, headers }, partition: undefined }
+}
+
+const csvSeparators: ReadonlySet<string> = new Set([',', ';', '\t'])
+
+/** True if the part begins with a quote that it never closes. CSV doubles a quote inside a cell. */
+function isOpenQuote(part: Buffer): boolean {
+  return part[0] === 0x22 && !part.toString('latin1', 1).replaceAll('""', '').includes('"')
 }
 
 /**
