@@ -140,12 +140,12 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     await cluster.untilInSync(['orders'])
   })
 
-  test('a cluster of 0.14 is upgraded node by node under load, and replicates by push', {
+  test('a cluster of 0.15 is upgraded node by node under load, and replicates by push', {
     tags: 'long',
     timeout: 300_000,
   }, async () => {
     await using cluster = await ClusterProcesses.start({
-      checkout: await releasedCheckout('0.14'),
+      checkout: await releasedCheckout('0.15'),
       config: {
         ...modeAt('/upgrade'),
         'min.insync.replicas': 2,
@@ -178,7 +178,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     )
   })
 
-  test.for(['0.13', '0.3'] as const)(
+  test.for(['0.14', '0.3'] as const)(
     '%s and this release refuse each other by name, and its cluster is upgraded as a whole',
     { tags: 'long', timeout: 300_000 },
     (release) => expectRefusedThenUpgraded(release, modeAt(`/too-old-${release}`)),

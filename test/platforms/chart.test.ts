@@ -119,7 +119,7 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
 
     const [install, helmTest] = readmeExample('helm', '').split('\n') as [string, string]
     await using released = await temporaryFolder()
-    const archive = execFileSync('git', ['archive', releaseCommits['0.14'], 'docker/chart'], { cwd: checkout })
+    const archive = execFileSync('git', ['archive', releaseCommits['0.15'], 'docker/chart'], { cwd: checkout })
     execFileSync('tar', ['-x', '-C', released.path], { input: archive })
     const releasedChart = join(released.path, 'docker/chart')
     const installReleased = install

@@ -20,8 +20,8 @@ describeWithPeer('hosts', 'machines that an earlier release or rookery install h
     await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'takeover')
   })
 
-  test('deploys the folder and the hosts of release 0.14, which can deploy over it', { timeout }, async () => {
-    const earlier = await buildArchive(root, '--commit', releaseCommits['0.14'], '--out', `${out}/previous`)
+  test('deploys the folder and the hosts of release 0.15, which can deploy over it', { timeout }, async () => {
+    const earlier = await buildArchive(root, '--commit', releaseCommits['0.15'], '--out', `${out}/previous`)
     await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'previousRelease')
   })
 

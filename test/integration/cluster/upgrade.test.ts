@@ -45,18 +45,18 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of 0.14 is upgraded and one node is taken back, under transactions, groups and jobs',
+  'a cluster of 0.15 is upgraded and one node is taken back, under transactions, groups and jobs',
   { timeout: 600_000 },
-  () => expectRestartsUnderLoad('0.14', [...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
+  () => expectRestartsUnderLoad('0.15', [...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
 )
 
 test(
-  'a cluster of 0.14 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  'a cluster of 0.15 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
   { tags: 'long', timeout: 600_000 },
-  () => expectRestartsUnderLoad('0.14', [...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
+  () => expectRestartsUnderLoad('0.15', [...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
 )
 
-test.for(['0.13', '0.11'] as const)(
+test.for(['0.14', '0.11'] as const)(
   'a cluster of %s is upgraded as a whole, under transactions, groups and jobs',
   { tags: 'long', timeout: 600_000 },
   (release) => expectRestartsUnderLoad(release, [{ direction: 'upgradeTogether', id: 2, isKilled: true }]),
@@ -113,28 +113,28 @@ async function expectRestartsUnderLoad(release: Release, restarts: readonly Rest
 }
 
 test(
-  '0.13 and this release refuse each other by name, and its cluster is upgraded as a whole',
+  '0.14 and this release refuse each other by name, and its cluster is upgraded as a whole',
   { timeout: 300_000 },
-  () => expectRefusedThenUpgraded('0.13'),
+  () => expectRefusedThenUpgraded('0.14'),
 )
 
-test('this release refuses a cluster whose upgrade to 0.14 has left out a broker, and joins once that has stopped', {
+test('this release refuses a cluster whose upgrade to 0.15 has left out a broker, and joins once that has stopped', {
   tags: 'long',
   timeout: 300_000,
 }, async () => {
   await using cluster = await ClusterProcesses.start({
-    checkout: await releasedCheckout('0.13'),
+    checkout: await releasedCheckout('0.14'),
     controllerCount: 1,
     config: { 'broker.session.timeout.ms': 60_000 },
   })
-  await cluster.downgrade(1, await releasedCheckout('0.14'))
+  await cluster.downgrade(1, await releasedCheckout('0.15'))
 
-  await expect(cluster.upgrade(2)).rejects.toThrow('Node 3 runs Rookery 0.13 or older')
+  await expect(cluster.upgrade(2)).rejects.toThrow('Node 3 runs Rookery 0.14 or older')
   await cluster.node(3).stop()
   await cluster.upgrade(2)
 })
 
-test.for(['0.12', '0.10', '0.9', '0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2', '0.1'] as const)(
+test.for(['0.13', '0.12', '0.10', '0.9', '0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2', '0.1'] as const)(
   '%s and this release refuse each other by name, and its cluster is upgraded as a whole',
   { tags: 'long', timeout: 300_000 },
   (release) => expectRefusedThenUpgraded(release),

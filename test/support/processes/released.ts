@@ -1,7 +1,7 @@
 /**
  * Released versions of Rookery, taken from git history, for tests of upgrades.
  *
- *   const checkout = await releasedCheckout('0.14')
+ *   const checkout = await releasedCheckout('0.15')
  *   await using cluster = await ClusterProcesses.start({ checkout })
  *   await cluster.upgrade(1) // stops node 1 and starts it from this checkout
  *

@@ -1,13 +1,15 @@
 import { expect, onTestFinished } from 'vitest'
 import { apis } from '../../../src/foundation/protocol/index.ts'
+import { until } from '../condition.ts'
 import { ClusterWorkload } from '../workloads/cluster-workload.ts'
+import type { BrokerProcess } from './broker-process.ts'
 import { ClusterProcesses } from './cluster-processes.ts'
 import { type Release, releasedCheckout } from './released.ts'
 
 const topic = 'orders'
 const partitionCount = 3
 
-/** A cluster of 0.13 or older and this release refuse each other's nodes. Upgraded together, the nodes lose no record. */
+/** A cluster of 0.14 or older and this release refuse each other's nodes. Upgraded together, the nodes lose no record. */
 export async function expectRefusedThenUpgraded(release: Release, mode: Readonly<Record<string, string>> = {}) {
   await using cluster = await ClusterProcesses.start({
     checkout: await releasedCheckout(release),
@@ -29,7 +31,7 @@ export async function expectRefusedThenUpgraded(release: Release, mode: Readonly
   }
 
   await untilHealthy()
-  await expect(cluster.upgrade(3)).rejects.toThrow('runs Rookery 0.13 or older')
+  await expect(cluster.upgrade(3)).rejects.toThrow('runs Rookery 0.14 or older')
   await cluster.downgrade(3)
   await untilHealthy()
 
@@ -37,7 +39,17 @@ export async function expectRefusedThenUpgraded(release: Release, mode: Readonly
   await cluster.upgradeTogether()
   await untilHealthy()
 
-  await expect(cluster.downgrade(3)).rejects.toThrow(/0\.13 or older|newer|schedule\.version/)
+  // An old node exits or stays up, but never serves.
+  const upgraded = cluster.node(3)
+  const started = cluster.downgrade(3).then(
+    () => 'serves',
+    () => 'is refused',
+  )
+  const saysWhy = ({ program }: BrokerProcess) =>
+    /0\.14 or older|newer|schedule\.version/.test(program.stdout + program.stderr)
+  await until(() => cluster.node(3) !== upgraded && saysWhy(cluster.node(3)), 'the old node says why it is refused')
+  await cluster.node(3).kill()
+  expect(await started).toBe('is refused')
   await cluster.upgrade(3)
   await untilHealthy()
   await workload.stop()
