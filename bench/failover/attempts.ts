@@ -86,14 +86,7 @@ export function countedRuns(attempts: readonly Attempt[]): Observation[] {
 
 /** A comparison's folder has a file of rows for each system. */
 export function readAttempts(folder: string): Attempt[] {
-  return systems.flatMap(({ id }) => readRows<Attempt>(join(folder, `${id}.jsonl`), upgrade))
-}
-
-/** Up to 0.7.0, an attempt had `scenario` and `observation` in place of `case` and `samples`. */
-function upgrade(line: Attempt & { readonly scenario?: string; readonly observation?: Observation }): Attempt {
-  const { scenario, observation, ...rest } = line
-  if (scenario === undefined) return line
-  return { ...rest, case: scenario, samples: observation === undefined ? [] : [observation] }
+  return systems.flatMap(({ id }) => readRows<Attempt>(join(folder, `${id}.jsonl`)))
 }
 
 export function addAttempt(folder: string, attempt: Attempt): void {

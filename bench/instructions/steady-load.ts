@@ -6,7 +6,6 @@
  * usage: node steady-load.ts CHECKOUT CALLERS instructions|allocations
  */
 import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import type { HeapProfiler } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
@@ -17,14 +16,15 @@ import { countedMessages, warmUpMessagesOf } from './sizes.ts'
 const [checkout = '', callers, mode] = process.argv.slice(2)
 const load = (path: string) => import(pathToFileURL(join(checkout, path)).href)
 const { connectOn }: typeof import('../../src/client/api/client.ts') = await load('src/client/api/client.ts')
-const { Site }: typeof import('../../test/simulation/simulator/cluster/site.ts') = await loadSimulator(
-  'cluster/site.ts',
-  'copies/site.ts',
+const { Site }: typeof import('../../test/simulation/simulator/cluster/site.ts') = await load(
+  'test/simulation/simulator/cluster/site.ts',
 )
-const { History }: typeof import('../../test/simulation/simulator/node/history.ts') =
-  await loadSimulator('node/history.ts')
-const { createSimulation }: typeof import('../../test/simulation/simulator/platform/index.ts') =
-  await loadSimulator('platform/index.ts')
+const { History }: typeof import('../../test/simulation/simulator/node/history.ts') = await load(
+  'test/simulation/simulator/node/history.ts',
+)
+const { createSimulation }: typeof import('../../test/simulation/simulator/platform/index.ts') = await load(
+  'test/simulation/simulator/platform/index.ts',
+)
 
 const patience = { maxVirtualMs: 600_000 }
 const text = 'x'.repeat(160)
@@ -45,12 +45,6 @@ globalThis.gc?.()
 if (mode === 'instructions') await countInstructions()
 else console.log(JSON.stringify(await countAllocations()))
 process.exit(0)
-
-/** Up to 0.12, the simulator's folders lay directly in `test/simulation/`. */
-function loadSimulator(path: string, olderPath = path) {
-  const folder = 'test/simulation/simulator'
-  return load(existsSync(join(checkout, folder)) ? `${folder}/${path}` : `test/simulation/${olderPath}`)
-}
 
 async function send(count: number): Promise<void> {
   const endCount = sentCount + count

@@ -55,19 +55,13 @@ export function releaseText(rows: readonly Row<unknown>[]): string {
   return releases && `Rookery ${releases}`
 }
 
-/**
- * No rows if the file doesn't exist. Part of a line at the end, which an interrupted write leaves, is no row.
- * `upgrade` converts a line that an earlier release wrote.
- */
-export function readRows<Stored extends Row<unknown> = Row>(
-  path: string,
-  upgrade = (line: Stored): Stored => line,
-): Stored[] {
+/** No rows if the file doesn't exist. Part of a line at the end, which an interrupted write leaves, is no row. */
+export function readRows<Stored extends Row<unknown> = Row>(path: string): Stored[] {
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : []
   return lines
     .filter((line) => line.trim() !== '')
     .map((line) => {
-      const row = upgrade(JSON.parse(line, (_, value) => (value === 'Infinity' ? Infinity : value)) as Stored)
+      const row = JSON.parse(line, (_, value) => (value === 'Infinity' ? Infinity : value)) as Stored
       if (Array.isArray(row.samples)) return row
       throw new UsageError(`${path} has results in another format. Remove it, or choose another name`)
     })

@@ -104,17 +104,6 @@ describe('resuming', () => {
     expect(readAttempts(folder.path)).toEqual([attempt(1, 100), attempt(2, 200)])
   })
 
-  test('continues a folder of 0.7.0', async () => {
-    await using folder = await temporaryFolder()
-    const earlier: Attempt[] = [attempt(1, 100), { ...attempt(2, 100), samples: [], failure: 'no controller' }]
-    for (const { case: scenario, samples, ...rest } of earlier) {
-      const line = JSON.stringify({ ...rest, scenario, observation: samples[0] })
-      appendFileSync(join(folder.path, 'kafka-kraft.jsonl'), `${line}\n`)
-    }
-    addAttempt(folder.path, attempt(2, 200))
-    expect(readAttempts(folder.path)).toEqual([...earlier, attempt(2, 200)])
-  })
-
   const disturbed = attempt(1, 100, { load: busy })
   test.each([
     ['not begun', true, []],
