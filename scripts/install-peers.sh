@@ -18,7 +18,6 @@ for need in kcat chromium:'chromium fonts-liberation' nginx prometheus protoc:pr
 done
 [ -f /usr/include/google/protobuf/empty.proto ] || packages+=(libprotobuf-dev)
 [ -f /usr/include/librdkafka/rdkafka.h ] || packages+=(librdkafka-dev)
-[ "${1:-}" != --long ] || command -v wine >/dev/null || packages+=(wine wine64)
 [ "${1:-}" != --long ] || command -v c++ >/dev/null || packages+=(g++)
 [ "${1:-}" != --long ] || pkg-config --exists fuse3 2>/dev/null || packages+=(libfuse3-dev pkg-config)
 [ "${1:-}" != --long ] || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
@@ -35,5 +34,4 @@ scripts/kafka-jars.sh 3.9.1 # the last Kafka with ZooKeeper
 scripts/seaweedfs.sh
 scripts/helm.sh
 scripts/test-host.sh
-[ "${1:-}" != --long ] || scripts/windows-node.sh
 if [ "${1:-}" = --long ]; then scripts/build-apps.sh; else xargs scripts/build-apps.sh <test/apps/gate.txt; fi

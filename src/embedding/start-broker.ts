@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { memoryRaftStorage, raftStorageOnDisk, startNode, topicRequests } from '../broker/node/index.ts'
+import { checkNodeVersion } from '../foundation/base/index.ts'
 import { parseConfig } from '../foundation/config/index.ts'
 import { createMemoryFiles, createRealPlatform, isDateFaked, type Platform } from '../foundation/platform/index.ts'
 import type { Broker, BrokerOptions, BrokerWithClock, ManualClockOption } from './broker-types.ts'
@@ -15,7 +16,7 @@ import { ObservedBroker } from './helpers/observed-broker.ts'
 import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
 import { createManualClock } from './manual-clock/manual-clock.ts'
-import { checkNode, checkOptions, checkProtocol, warnOfDataThreads } from './option-checks.ts'
+import { checkOptions, checkProtocol, warnOfDataThreads } from './option-checks.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -50,7 +51,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker |
 export async function openBroker(
   options: BrokerOptions,
 ): Promise<{ readonly broker: Broker | BrokerWithClock; readonly backend: HelperBackend }> {
-  checkNode()
+  checkNodeVersion()
   checkOptions(options)
   const { storage = 'memory', topics = [], port, schemaRegistry = false } = options
   const { config, openTieredStore } = planTiering(options.tieredStorage, options.config ?? {})

@@ -1,5 +1,6 @@
 import { topicRequests } from '../broker/node/index.ts'
 import { noLeader } from '../control-plane/metadata/index.ts'
+import { checkNodeVersion } from '../foundation/base/index.ts'
 import { areTimersFaked, createRealPlatform } from '../foundation/platform/index.ts'
 import type { Cluster, ClusterNode, ClusterOptions } from './cluster-types.ts'
 import { consoleOnDemand } from './console-on-demand.ts'
@@ -9,14 +10,7 @@ import { localBackend } from './helpers/local-backend.ts'
 import { waitForInSync, waitForLeader } from './helpers/replica-waits.ts'
 import { testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
-import {
-  checkClusterOptions,
-  checkNode,
-  checkProtocol,
-  optionError,
-  shown,
-  warnOfDataThreads,
-} from './option-checks.ts'
+import { checkClusterOptions, checkProtocol, optionError, shown, warnOfDataThreads } from './option-checks.ts'
 import type { WithSchemaRegistry } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
 import { planTiering } from './tiered-storage.ts'
@@ -27,7 +21,7 @@ export async function startCluster(
 ): Promise<Cluster & WithSchemaRegistry>
 export async function startCluster(options?: ClusterOptions): Promise<Cluster>
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  checkNode()
+  checkNodeVersion()
   checkClusterOptions(options)
   // Only a warning: fake timers that advance by themselves work.
   if (areTimersFaked())

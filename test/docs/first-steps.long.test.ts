@@ -1,5 +1,6 @@
 /** The first commands of the manual, as typed, beside a new clone of the last commit. */
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -11,21 +12,7 @@ import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const timeoutMs = 600_000
 
-/** Version 1 of this client stores only the first of these records. */
-const concurrentSends = `
-import { Producer } from '@platformatic/kafka'
-import { startBroker } from 'rookery'
-
-const broker = await startBroker({ topics: ['orders'] })
-const producer = new Producer({ clientId: 'shop', bootstrapBrokers: broker.brokers, idempotent: true })
-const send = (_, i) => producer.send({ messages: [{ topic: 'orders', value: Buffer.from(String(i)) }] })
-await Promise.all(Array.from({ length: 50 }, send))
-console.log(\`\${(await broker.records('orders')).length} stored\`)
-await producer.close()
-await broker.stop()
-`
-
-/** A directory with a clone, `rookery`, and an empty project, `shop`. The commands run on Node 20, for which npm chooses older packages. */
+/** A directory with a clone, `rookery`, and an empty project, `shop`. */
 async function prepare(cwdName: 'rookery' | 'shop') {
   const folder = await temporaryFolder()
   onTestFinished(() => folder[Symbol.asyncDispose]())
@@ -34,10 +21,10 @@ async function prepare(cwdName: 'rookery' | 'shop') {
   const cwd = join(folder.path, cwdName)
   const port = await freePortRange(6)
   const address = `localhost:${port}`
-  const oldNode = join(folder.path, 'old-node')
-  execFileSync('npm', ['install', '--prefix', oldNode, '--no-save', `node-${process.platform}-${process.arch}@20`])
-  const others = process.env.PATH!.split(delimiter).filter((path) => !path.includes('node_modules'))
-  const PATH = [join(oldNode, 'node_modules/.bin'), ...others].join(delimiter)
+  const PATH = process.env
+    .PATH!.split(delimiter)
+    .filter((path) => !path.includes('node_modules'))
+    .join(delimiter)
   const env = { VITEST: '', ROOKERY_HTTP_PORT: '0', PATH }
   const run = async (script: string) => {
     const { exitCode, output } = await runProgram('sh', ['-ec', script], { cwd, env, timeoutMs })
@@ -59,7 +46,7 @@ async function prepare(cwdName: 'rookery' | 'shop') {
     return stop
   }
   const startBroker = (script: string) => start(script, address, { ROOKERY_LISTENERS: `PLAINTEXT://${address}` })
-  return { cwd, port, address, run, start, startBroker }
+  return { cwd, env, port, address, run, start, startBroker }
 }
 
 test('a new clone starts a broker twice, starts a cluster, and runs tests', { timeout: timeoutMs }, async () => {
@@ -78,20 +65,34 @@ test('a new clone starts a broker twice, starts a cluster, and runs tests', { ti
   expect(await run(`${npmTest} -- test/smoke/leader-failover.test.ts`)).toContain('1 passed')
 })
 
+test('on Node 20, a new clone says in one line which Node it needs, and installs nothing', {
+  timeout: timeoutMs,
+}, async () => {
+  const { cwd, env } = await prepare('rookery')
+  const oldNode = join(cwd, '../old-node')
+  execFileSync('npm', ['install', '--prefix', oldNode, '--no-save', `node-${process.platform}-${process.arch}@20`])
+  const PATH = [join(oldNode, 'node_modules/.bin'), env.PATH].join(delimiter)
+  for (const script of ['start', 'test']) {
+    const { exitCode, stderr } = await runProgram('npm', ['--silent', script], { cwd, env: { ...env, PATH } })
+    expect([exitCode, stderr]).toEqual([
+      2,
+      expect.stringMatching(/^Node 26 or newer is needed, and this is Node 20\..*\n$/),
+    ])
+  }
+  expect(existsSync(join(cwd, 'node_modules'))).toBe(false)
+})
+
 test('a new project installs Rookery, passes its first test and runs a job twice', { timeout: timeoutMs }, async () => {
   const { cwd, address, run, start, startBroker } = await prepare('shop')
   for (const name of ['first.test.ts', 'failover.mjs', 'remind.mjs']) {
     await writeFile(join(cwd, name), readmeExample(`file=${name}`, address))
   }
-  expect(await run('node --version')).toMatch(/^v20\./m)
   await run(`npm init --yes\n${readmeExample('install', '')}`)
-  await writeFile(join(cwd, 'concurrent.mjs'), concurrentSends)
-  expect(await run('npx node concurrent.mjs')).toContain('50 stored')
   expect(await run(`${inlineCommand('npx vitest run')} --test-timeout=60000`)).toContain('1 passed')
-  expect(await run(inlineCommand('npx node failover.mjs'))).toContain('tea\n')
+  expect(await run(inlineCommand('node failover.mjs'))).toContain('tea\n')
   for (const _ of [1, 2]) {
     const stopBroker = await startBroker(readmeExample('start', ''))
-    const stopJob = await start(inlineCommand('npx node remind.mjs'), 'Reminding anna\n')
+    const stopJob = await start(inlineCommand('node remind.mjs'), 'Reminding anna\n')
     await stopJob()
     await stopBroker()
   }

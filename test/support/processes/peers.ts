@@ -18,7 +18,6 @@ export type PeerName =
   | 'protoc'
   | 'seaweedfs'
   | 'helm'
-  | 'wine'
   | 'shellcheck'
   | 'kafka'
   | 'kafka-compiled'
@@ -72,7 +71,6 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'prlimit') return findPrlimit()
   if (name === 'protoc') return findProtoc()
   if (name === 'seaweedfs') return findInCache('seaweedfs', 'weed')
-  if (name === 'wine') return findWine()
   if (name === 'nginx') return findNginx()
   if (name === 'helm') return findInCache('helm', 'helm')
   if (
@@ -164,13 +162,6 @@ function findProtoc(): Peer | MissingPeer {
 function findInCache(name: string, program: string): Peer | MissingPeer {
   const command = join(import.meta.dirname, `../../../node_modules/.cache/${name}/bin/${program}`)
   return existsSync(command) ? { command, args: [] } : { missing: name, remedy: `scripts/${name}.sh` }
-}
-
-/** Wine, with Node for Windows as its argument. */
-function findWine(): Peer | MissingPeer {
-  if (!starts('wine', '--version')) return { missing: 'Wine', remedy: 'apt-get install wine wine64' }
-  const node = findInCache('windows-node', 'node.exe')
-  return 'missing' in node ? node : { command: 'wine', args: [node.command] }
 }
 
 /** The tests in test/apps need their programs, kcat and Apache Kafka's tools. Returns the tools. `apps` are those of gate.txt. */

@@ -3,7 +3,7 @@
  *
  *     uint32 magic | flags | [window] | [dictionary] | [content size] | { uint24 size, type, last | data }... | [uint32 checksum]
  *
- * The frames are found here, because Node 22 stops after the first one, and doesn't notice one that is cut short.
+ * The frames are found here, because a frame that stops after a whole block is a flaw, and not an error: see `flaws.ts`.
  */
 import { zlibChunks } from '../../platform/index.ts'
 import { CorruptBatchError } from '../faults.ts'

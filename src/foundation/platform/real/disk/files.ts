@@ -12,7 +12,6 @@ import {
   type Files,
   type OpenMode,
 } from '../../ports.ts'
-import { hasRoomForWasmMemory } from '../address-space.ts'
 import { nativeTimers } from '../native-timers.ts'
 import { maxOpenFiles } from '../open-file-limit.ts'
 import { BlockingReads } from './blocking-reads.ts'
@@ -28,7 +27,7 @@ const fileMode = 0o660
 const { O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants
 const openFlags = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, direct: O_RDWR } as const
 const listing = { withFileTypes: true, encoding: 'utf8' } as const
-const wasmPageBytes = 64 * 1024
+const pageBytes = 4096
 const maxDirectReadBytes = 1024 * 1024 + diskBlockBytes
 const maxBlockingReadBytes = 64 * 1024
 
@@ -50,17 +49,9 @@ export class RealFiles implements Files {
     return this.#diskReadCount !== before
   }
 
-  /** WebAssembly's memory is the only page-aligned memory that JavaScript can get. */
   allocateAligned(sizeBytes: number): Buffer {
-    if (!hasRoomForWasmMemory()) return Buffer.allocUnsafeSlow(sizeBytes)
-    const pages = Math.ceil(sizeBytes / wasmPageBytes)
-    try {
-      const { WebAssembly } = globalThis as unknown as { WebAssembly: WasmMemories }
-      return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer, 0, sizeBytes)
-    } catch {
-      // With --jitless or a limit on address space. A direct handle then uses the page cache.
-      return Buffer.allocUnsafeSlow(sizeBytes)
-    }
+    // Node's types lack the second parameter.
+    return (Buffer.allocUnsafeSlow as (size: number, alignment: number) => Buffer)(sizeBytes, pageBytes)
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
@@ -241,10 +232,8 @@ export class RealFiles implements Files {
 
   async space(path: string): Promise<{ freeBytes: number; totalBytes: number }> {
     const stat = await call<fs.StatsFs>('measure', path, (done) => fs.statfs(checked(path), done))
-    // `bsize` is the preferred size of a transfer, which is 256 blocks in a bind mount of Docker Desktop. An older
-    // Node reports nothing else.
-    const blockBytes = stat.frsize || stat.bsize
-    return { freeBytes: stat.bavail * blockBytes, totalBytes: stat.blocks * blockBytes }
+    // `bsize` is the preferred size of a transfer, which is 256 blocks in a bind mount of Docker Desktop.
+    return { freeBytes: stat.bavail * stat.frsize, totalBytes: stat.blocks * stat.frsize }
   }
 
   maxOpen(): Promise<number> {
@@ -422,10 +411,6 @@ class DirectFileHandle extends RealFileHandle {
   override async close(): Promise<void> {
     await Promise.all([this.#direct.close(), super.close()])
   }
-}
-
-interface WasmMemories {
-  readonly Memory: new (pages: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer }
 }
 
 type Start<T> = (done: (error: NodeJS.ErrnoException | null, result?: T) => void) => void

@@ -67,7 +67,7 @@ export async function readTls(
   }
 }
 
-/** Call it after OpenSSL has refused the store: Node 22 still accepts 1024 bits. */
+/** Names the cause after OpenSSL has refused the store. */
 function checkKeySizes({ certificates, origin }: Store): void {
   for (const certificate of certificates) {
     const bits = certificate.publicKey.asymmetricKeyDetails?.modulusLength
