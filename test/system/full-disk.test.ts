@@ -101,8 +101,9 @@ await describeWithSmallDisk('a node whose disk is full', () => {
       () => statSync(`${disk.path}/data/.rookery-reserve`, { throwIfNoEntry: false })?.size === 10 << 20,
       'there is a reserve',
     )
-    const records = [{ timestamp: Date.now() - 2 * 3_600_000, key: null, value: Buffer.alloc(500_000, 'x') }]
-    const write = () => produceBatch(client, 'orders', 0, { records })
+    // The runbook keeps one hour. Records that are older than that when they are written would stay for another hour.
+    const record = () => ({ timestamp: Date.now() - 3_595_000, key: null, value: Buffer.alloc(500_000, 'x') })
+    const write = () => produceBatch(client, 'orders', 0, { records: [record()] })
     for (let i = 0; i < 40; i++) await write()
     await disk.fill()
     await write()

@@ -41,7 +41,7 @@ export class AppendTimes {
     this.#marks = marks
   }
 
-  /** A record that is old by the real clock too expires, so a test can still write one with an old timestamp. */
+  /** A record that is old by the real clock too is not held, so it expires as on any broker. */
   holdOf({ topicId, partition, config }: KeptLog): RetentionHold | undefined {
     const nowMs = this.#manual.now()
     const extensionMs = nowMs - this.#real.now()

@@ -19,6 +19,7 @@ import type { TailCache } from './reads/tail-cache.ts'
 import type { DeletionJudge } from './removal/removal.ts'
 import type { HandlePool } from './segments/handle-pool.ts'
 import type { IndexCache } from './segments/index-cache.ts'
+import type { LateWrites } from './segments/late-writes.ts'
 import type { ReadBuffers } from './segments/read-buffers.ts'
 import type { Refused } from './types.ts'
 
@@ -38,6 +39,7 @@ export interface LogEnvironment {
   readonly indexCache: IndexCache
   readonly producers: ProducerMemory
   readonly writeBehind: WriteBehind
+  readonly lateWrites: LateWrites
   readonly journalLimits: JournalLimits
   /** See `LogManagerSettings`. */
   readonly maxCompactedBytes: number

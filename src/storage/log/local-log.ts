@@ -498,7 +498,14 @@ export class LocalLog implements PartitionLog {
   hasExpiredBelow(offset: Offset): Promise<boolean | undefined> {
     const { clock } = this.#environment.platform
     // This check deletes nothing. Before the clock is confirmed, followers would copy whole logs for nothing.
-    return hasExpiredBelow(this, offset, trustedNow(clock) || clock.now())
+    return hasExpiredBelow(this, offset, trustedNow(clock) || clock.now(), this.#tiering?.ageStartBelow(offset))
+  }
+
+  ageStartOf(newestMs: number, lastWriteMs: number): number {
+    const { lateWrites, platform } = this.#environment
+    // A time in the future is from a wrong clock, and must not make every write a late one.
+    const writtenMs = Math.min(lastWriteMs, platform.clock.now())
+    return lateWrites.isLate(this.#config, newestMs, writtenMs) ? writtenMs : newestMs
   }
 
   /** Drops segments at the start that are too old, too much, or below the log start. Also on a full disk. */

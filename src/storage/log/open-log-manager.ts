@@ -19,6 +19,7 @@ import { ProducerMemory } from './producers/producer-memory.ts'
 import { TailCache } from './reads/tail-cache.ts'
 import { HandlePool } from './segments/handle-pool.ts'
 import { IndexCache } from './segments/index-cache.ts'
+import { LateWrites } from './segments/late-writes.ts'
 import { ReadBuffers } from './segments/read-buffers.ts'
 import { maxSegmentBytes } from './segments/segment.ts'
 
@@ -127,6 +128,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     buffers: new ReadBuffers({ maxIdleBytes: settings.readBufferBytes }),
     tailCache,
     writeBehind: new WriteBehind(tailCache, platform.timers),
+    lateWrites: new LateWrites(config.values.logRetentionCheckIntervalMs),
     journalLimits,
     maxCompactedBytes: settings.maxCompactedBytes,
     indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),

@@ -224,6 +224,8 @@ export interface PartitionLog {
    * depends on a group that is unknown. Throws `StorageError` and `RemoteStorageError`.
    */
   hasExpiredBelow(offset: Offset): Promise<boolean | undefined>
+  /** The time from which a segment or slice ages: its newest timestamp, or its last write if that was late. See `LateWrites`. */
+  ageStartOf(newestMs: number, lastWriteMs: number): number
   /**
    * Appends the first batches of a leader whose log starts inside a batch, as after DeleteRecords. This log must be
    * empty with the same start offset, which it keeps. Nothing else is appended until it resolves. Rejects with

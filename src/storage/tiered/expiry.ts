@@ -211,7 +211,7 @@ export class Expiry {
         throw error
       }
     }
-    return Math.max(writtenMsOf(slice), this.#times.ofSlice(slice)) < limitMs
+    return this.#times.ageStartOf(slice, this.#replica.log) < limitMs
   }
 
   /**

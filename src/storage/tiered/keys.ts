@@ -36,7 +36,7 @@ export type PartitionObject = SliceObject | StateObject | StartObject | Abandone
 
 const abandonedSuffix = '.abandoned'
 
-/** The time by which a slice expires. */
+/** The newest timestamp, or the upload if the records have none. */
 export function writtenMsOf({ maxTimestamp, modifiedMs }: SliceObject): number {
   return maxTimestamp < 0 ? modifiedMs : maxTimestamp
 }

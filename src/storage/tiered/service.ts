@@ -33,6 +33,7 @@ export interface TieredProbe {
 export interface TieredLog
   extends Pick<
       PartitionLog,
+      | 'ageStartOf'
       | 'topic'
       | 'topicId'
       | 'partition'

@@ -1,7 +1,8 @@
 import { checkedTimestampOf } from '../log/index.ts'
 import type { Downloads } from './downloads.ts'
 import type { TieredEnvironment } from './environment.ts'
-import type { SliceObject } from './keys.ts'
+import { type SliceObject, writtenMsOf } from './keys.ts'
+import type { TieredLog } from './service.ts'
 
 /**
  * The true timestamps of a partition's slices. Releases up to 0.7 took those in a slice's name and table from the headers
@@ -25,6 +26,11 @@ export class SliceTimes {
   /** The largest timestamp of a slice, as far as it is known. */
   ofSlice(slice: SliceObject): number {
     return Math.max(slice.maxTimestamp, ...(this.#checked.get(slice) ?? []))
+  }
+
+  /** The time by which a slice of `log` expires. Its upload is its last write. */
+  ageStartOf(slice: SliceObject, log: TieredLog): number {
+    return log.ageStartOf(Math.max(writtenMsOf(slice), this.ofSlice(slice)), slice.modifiedMs)
   }
 
   /** The largest timestamp of a block; undefined unless `check` has read it. */

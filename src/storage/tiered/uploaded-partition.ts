@@ -16,7 +16,7 @@ import type { TieredEnvironment } from './environment.ts'
 import { storeError } from './errors.ts'
 import { Expiry } from './expiry.ts'
 import { HistoryCheck } from './history-check.ts'
-import { PartitionKeys, writtenMsOf } from './keys.ts'
+import { PartitionKeys } from './keys.ts'
 import type { TieredPartition, TieredReplica, TieringStatus, UploadedHistory } from './service.ts'
 import { SliceReader } from './slice-reader.ts'
 import { SliceTimes } from './slice-times.ts'
@@ -108,7 +108,7 @@ export class UploadedPartition implements TieredPartition {
     let largest = 0
     for (const { slice, startOffset } of this.#catalog.extentsFrom(this.#replica.log.logStartOffset)) {
       if (startOffset >= offset) break
-      largest = Math.max(largest, writtenMsOf(slice), this.#times.ofSlice(slice))
+      largest = Math.max(largest, this.#times.ageStartOf(slice, this.#replica.log))
     }
     return largest
   }

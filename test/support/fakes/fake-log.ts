@@ -40,6 +40,10 @@ export class FakeLog implements PartitionLog {
   /** The records below it have expired. */
   expiredOffset: Offset = 0
 
+  ageStartOf(newestMs: number): number {
+    return newestMs
+  }
+
   hasExpiredBelow(offset: Offset): Promise<boolean> {
     return Promise.resolve(offset <= this.expiredOffset)
   }

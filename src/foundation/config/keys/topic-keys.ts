@@ -211,7 +211,7 @@ export const topicKeys = declareKeys({
   retentionMs: long('retention.ms', {
     default: 604_800_000,
     min: -1,
-    doc: 'A segment is deleted when its newest record is older than this; -1 means never',
+    doc: 'A segment is deleted when its newest record is older than this. If its records were that old when they were written, it counts from its last write. -1 means never',
   }),
   segmentBytes: int('segment.bytes', {
     default: 1_073_741_824,

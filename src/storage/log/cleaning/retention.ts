@@ -11,7 +11,7 @@ import type { PartitionLog } from '../types.ts'
 import type { RetentionHold, RetentionPause } from './retention-keeper.ts'
 
 /** The log that retention looks at. */
-interface RetainedLog {
+interface RetainedLog extends Pick<PartitionLog, 'ageStartOf'> {
   readonly config: TopicConfig
   /** In offset order; the last takes appends. */
   readonly segments: readonly Segment[]
@@ -113,6 +113,7 @@ async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: num
     isOnline,
     followsLogStart,
     isRetentionPaused,
+    ageStartOf: log.ageStartOf.bind(log),
   }
   // A full log syncs no more, and records below its start need no sync.
   let count = await countExpired(judged, Math.max(steps.stableOffset(), isOnline ? 0 : logStartOffset), nowMs)
@@ -140,7 +141,10 @@ export async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs
   let excessBytes = log.sizeBytes - retentionBytes
   const isKept = async (segment: Segment) => {
     const newestMs = await writtenMs(segment)
-    return nowMs - (log.isTiered && newestMs > nowMs ? await segment.modifiedMs() : newestMs) <= retentionMs
+    if (log.isTiered && newestMs > nowMs) return nowMs - (await segment.modifiedMs()) <= retentionMs
+    return (
+      nowMs - newestMs <= retentionMs || nowMs - log.ageStartOf(newestMs, await segment.modifiedMs()) <= retentionMs
+    )
   }
   let count = 0
   for (const segment of segments) {
@@ -168,12 +172,20 @@ interface SearchedLog extends RetainedLog, Pick<PartitionLog, 'read' | 'offsetFo
   withFiles<T>(work: (store: SegmentStore) => Promise<T>): Promise<T>
 }
 
-/** See `PartitionLog.hasExpiredBelow`. It goes by records, because the segments of two replicas end at different offsets. */
-export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: number): Promise<boolean | undefined> {
+/**
+ * See `PartitionLog.hasExpiredBelow`. It goes by records, because the segments of two replicas end at different offsets.
+ * `uploadedMs` is the time from which the slices below `offset` age.
+ */
+export async function hasExpiredBelow(
+  log: SearchedLog,
+  offset: Offset,
+  nowMs: number,
+  uploadedMs = 0,
+): Promise<boolean | undefined> {
   const { cleanupPolicy, retentionMs, retentionBytes } = log.config
   const endOffset = Math.min(offset, log.logEndOffset)
   const first = await log.read({ fetchOffset: log.logStartOffset, endOffset, maxBytes: 1, minOneBatch: true })
-  if ('outOfRange' in first) return await hasExpiredBelow(log, offset, nowMs)
+  if ('outOfRange' in first) return await hasExpiredBelow(log, offset, nowMs, uploadedMs)
   const isEmpty = first.sizeBytes === 0 || new BatchView(first.chunks[0]!).baseOffset >= endOffset
   first.release()
   if (isEmpty || !cleanupPolicy.delete || log.retentionPause === 'rescue') return isEmpty
@@ -183,14 +195,28 @@ export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: n
   )
     return true
   if (!Number.isFinite(retentionMs)) return false
+  const lastWriteMs = Math.max(uploadedMs, await log.withFiles(() => lastLateWriteMs(log, endOffset)))
   const isOlderThan = async (ageMs: number) =>
-    (await log.offsetForTimestamp(Math.max(0, nowMs - ageMs), endOffset)) === undefined
+    nowMs - lastWriteMs > ageMs && (await log.offsetForTimestamp(Math.max(0, nowMs - ageMs), endOffset)) === undefined
   if (!(await isOlderThan(retentionMs))) return false
   for (const hold of (await log.retentionHolds()) ?? []) {
     if (hold.offset >= endOffset || (await isOlderThan(retentionMs + hold.extensionMs))) continue
     return hold.isGuess === true ? undefined : false
   }
   return true
+}
+
+/** The last late write to a segment with records below `endOffset`; 0 without any. The caller holds the log's mutex. */
+async function lastLateWriteMs(log: RetainedLog, endOffset: Offset): Promise<number> {
+  let lastMs = 0
+  for (const segment of log.segments) {
+    if (segment.baseOffset >= endOffset) break
+    if (segment.endOffset <= log.logStartOffset || segment.sizeBytes === 0) continue
+    const newestMs = await writtenMs(segment)
+    const startMs = log.ageStartOf(newestMs, await segment.modifiedMs())
+    if (startMs > newestMs) lastMs = Math.max(lastMs, startMs)
+  }
+  return lastMs
 }
 
 /** The size of the log from `offset` on, plus at most one index interval. The caller holds the log's mutex. */
@@ -202,7 +228,7 @@ export async function bytesFrom(store: SegmentStore, offset: Offset): Promise<nu
   return store.segments.slice(index).reduce((sum, { sizeBytes }) => sum + sizeBytes, -position)
 }
 
-/** Best estimate of the time at which the newest record was written. */
+/** The newest timestamp, or the last write if the records have none. */
 export async function writtenMs(segment: Segment): Promise<number> {
   const timestamp = await segment.newestTimestamp()
   return timestamp >= 0 ? timestamp : await segment.modifiedMs()

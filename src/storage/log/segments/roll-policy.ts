@@ -1,6 +1,8 @@
 import { isInternalTopic, type TopicConfig } from '../../../foundation/config/index.ts'
 import type { Platform } from '../../../foundation/platform/index.ts'
 import type { BatchView } from '../../../foundation/protocol/index.ts'
+import type { LogEnvironment } from '../environment.ts'
+import type { LateWrites } from './late-writes.ts'
 import { maxRelativeOffset } from './segment.ts'
 import type { SegmentStore } from './segment-store.ts'
 
@@ -15,14 +17,16 @@ const maxScheduleSegmentBytes = 1024 * 1024
 /** Decides when the active segment is too full or too old for another batch. */
 export class RollPolicy {
   readonly #platform: Platform
+  readonly #lateWrites: LateWrites
   readonly #isInternal: boolean
   #maxBytes = 0
   #config: TopicConfig
   #maxAgeMs = 0
 
-  constructor(platform: Platform, topic: string, config: TopicConfig) {
+  constructor({ platform, lateWrites }: LogEnvironment, topic: string, config: TopicConfig) {
     this.#isInternal = isInternalTopic(topic)
     this.#platform = platform
+    this.#lateWrites = lateWrites
     this.#config = config
     this.reset(config)
   }
@@ -47,6 +51,12 @@ export class RollPolicy {
     if (!store.hasFiles) return pendingBytes > 0 && pendingBytes + view.sizeBytes > segmentBytes
     const { active } = store
     if (active.isFullFor(view.sizeBytes, pendingBytes, segmentBytes, this.#config)) return true
-    return active.sizeBytes > 0 && active.ageMs(this.#platform.clock, view.headerTimestamp) > this.#maxAgeMs
+    if (active.sizeBytes === 0) return false
+    const nowMs = this.#platform.clock.now()
+    if (active.ageMs(nowMs, view.headerTimestamp) > this.#maxAgeMs) return true
+    // Each late write renews its segment, and its timestamps may never advance.
+    return (
+      nowMs - active.createdMs > this.#maxAgeMs && this.#lateWrites.isLate(this.#config, view.headerTimestamp, nowMs)
+    )
   }
 }

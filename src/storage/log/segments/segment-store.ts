@@ -180,6 +180,7 @@ export class SegmentStore {
     const { active } = this
     const { sizeBytes } = view
     active.noteBatch(view, active.sizeBytes, limits)
+    active.noteAppendTime()
     active.sizeBytes += sizeBytes
     this.#sizeBytes += sizeBytes
   }

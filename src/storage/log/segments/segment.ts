@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { assert, type Offset } from '../../../foundation/base/index.ts'
-import type { Clock, FileHandle, Platform } from '../../../foundation/platform/index.ts'
+import type { FileHandle, Platform } from '../../../foundation/platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../../foundation/protocol/index.ts'
 import { DamagedSegmentError } from '../errors.ts'
 import { lostEndFault } from '../integrity/segment-check.ts'
@@ -101,6 +101,8 @@ export class Segment {
   /** Timestamp of the first batch, from which the segment's age counts; undefined when it isn't known yet. */
   #firstTimestamp: number | undefined
   readonly createdMs: number
+  /** The time of the last append since the log was opened; NaN without one. */
+  #appendedMs = Number.NaN
 
   /** `indexes` is given for the active segment. Without it they are loaded from files. */
   constructor(options: {
@@ -172,9 +174,9 @@ export class Segment {
   }
 
   /** Age in milliseconds by which `segment.ms` is measured: by timestamps when there are any, else by the clock. */
-  ageMs(clock: Clock, nextTimestamp: number): number {
+  ageMs(nowMs: number, nextTimestamp: number): number {
     const first = this.#firstTimestamp ?? -1
-    return first >= 0 ? nextTimestamp - first : clock.now() - this.createdMs
+    return first >= 0 ? nextTimestamp - first : nowMs - this.createdMs
   }
 
   /** Notes the batch at `position` in the indexes: it was just appended, or is found there when they are rebuilt. */
@@ -450,9 +452,13 @@ export class Segment {
     return Math.max((await this.largestTimestamp()).timestamp, this.timestampCheck.largestTimestamp)
   }
 
-  /** The time of the last write to the file. Bytes that are only in the journal count as written now. */
+  noteAppendTime(): void {
+    this.#appendedMs = this.#files.platform.clock.now()
+  }
+
+  /** The time of the last write. The file's own time lacks bytes that are only in the journal, and ignores a manual clock. */
   async modifiedMs(): Promise<number> {
-    if (this.log.behindBytes > 0) return this.#files.platform.clock.now()
+    if (!Number.isNaN(this.#appendedMs)) return this.#appendedMs
     return (await this.#files.platform.files.stat(this.log.path))?.modifiedMs ?? this.createdMs
   }
 

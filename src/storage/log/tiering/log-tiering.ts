@@ -28,6 +28,7 @@ interface LogTieringParts extends TieredReadsParts {
     readonly isOnline: boolean
     readonly isReadable: boolean
     flush(): Promise<void>
+    ageStartOf(newestMs: number, lastWriteMs: number): number
   }
   readonly environment: LogEnvironment
   readonly store: SegmentStore
@@ -247,7 +248,8 @@ export class LogTiering implements TierableLog {
     const config = { ...log.config, cleanupPolicy: { delete: true, compact: false }, retentionMs, retentionBytes }
     const { logStartOffset, logEndOffset, highWatermark, isOnline } = log
     const { segments, sizeBytes } = store
-    const retained = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline, isTiered: true }
+    const ageStartOf = log.ageStartOf.bind(log)
+    const retained = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline, isTiered: true, ageStartOf }
     return countExpired(retained, Math.max(highWatermark, logStartOffset), nowMs)
   }
 
@@ -303,6 +305,11 @@ export class LogTiering implements TierableLog {
     const { store } = this.#parts
     const segments = store.segments.slice(store.indexOf(startOffset), store.indexOf(endOffset - 1) + 1)
     return segments.every(({ timestampCheck }) => timestampCheck.areHeadersRight)
+  }
+
+  /** The time from which the records below `offset` age, as far as they are only in the store. */
+  ageStartBelow(offset: Offset): number | undefined {
+    return this.#currentRemote?.maxTimestampBelow(Math.min(offset, this.#parts.log.localStartOffset))
   }
 
   async expiredOffset(nowMs: number): Promise<Offset> {

@@ -21,7 +21,7 @@ export interface RemoteLog {
    * the log began to wait for them. `isUrgent`: an earlier listing will do.
    */
   removableEndOffset(isUrgent: boolean): Offset
-  /** The largest timestamp in the slices from the log start to `offset`. */
+  /** The largest timestamp in the slices from the log start to `offset`. A late write counts with its own time. */
   maxTimestampBelow(offset: Offset): number
   /** Called after a change of role, policy or leader epochs, and every few seconds while the log waits for an upload. */
   wake(): void

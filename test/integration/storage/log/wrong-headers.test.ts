@@ -3,7 +3,7 @@
  * has a segment of its own. Offsets 2 to 9 are four batches, one for each codec, whose headers have -1. The header of the
  * last batch has the time of its last record. `pending` is tiered, but nothing of it is uploaded yet.
  */
-import { cp } from 'node:fs/promises'
+import { cp, glob, utimes } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { apis } from '../../../../src/foundation/protocol/index.ts'
@@ -13,6 +13,7 @@ import { rookeryInProcess } from '../../../support/in-process/rookery-in-process
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 const [oldMs, newMs] = [Date.UTC(2025, 0, 1), Date.UTC(2025, 0, 5)]
+const writtenAt = new Date(newMs + 9)
 const betweenMs = (oldMs + newMs) / 2
 const times = [
   Date.UTC(2024, 11, 22),
@@ -28,6 +29,8 @@ async function openFixture(): Promise<Broker> {
   const folder = await temporaryFolder()
   onTestFinished(async () => await folder[Symbol.asyncDispose]())
   await cp(join(import.meta.dirname, '../../../fixtures/wrong-headers-0.7.0'), folder.path, { recursive: true })
+  // With the time of the copy, the records would count as imported today.
+  for await (const path of glob(join(folder.path, '**/*.{log,slice}'))) await utimes(path, writtenAt, writtenAt)
   const config = {
     'log.retention.ms': -1,
     'log.initial.task.delay.ms': 0,

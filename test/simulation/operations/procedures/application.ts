@@ -11,16 +11,20 @@ import { sleep } from '../../simulator/node/world.ts'
 import { cronPeriodMs, type Judge } from './judge.ts'
 
 const hourMs = 3_600_000
+export const backlogRetentionMs = hourMs
 const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '200', 'min.cleanable.dirty.ratio': '0' }
 
-/** The topics' settings. The jobs in `backlog` are older than its retention, so only their group holds them. */
+/**
+ * The topics' settings. The jobs in `backlog` are older than its retention, so only their group holds them.
+ * The records of `quiet` are imported with last month's timestamps.
+ */
 export const declaredTopics: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   in: {},
   out: {},
   quiet: {},
   table: compacted,
   jobs: {},
-  backlog: { 'retention.ms': `${hourMs}`, 'segment.ms': '200' },
+  backlog: { 'retention.ms': `${backlogRetentionMs}`, 'segment.ms': '200' },
   'jobs.scheduled': { ...compacted, 'schedule.target': 'jobs' },
   'dlq.workers': { 'errors.deadletterqueue.group.enable': 'true' },
 }
@@ -151,7 +155,8 @@ export class Application {
     const judge = this.#judge
     const record = async (topic: string) => {
       const value = this.#valueOf(topic)
-      await client.send(topic, { key: value, value })
+      const timestamp = clock.now() - (topic === 'quiet' ? 30 * 24 * hourMs : 0)
+      await client.send(topic, { key: value, value, timestamp })
       judge.onAcknowledged(value, { state: 'records', topic })
     }
     const setKey = async () => {

@@ -32,6 +32,7 @@ export const batchBytes = 10_000
 /** A replica whose log is an array. It keeps all batches, so that a test can compare reads with them. */
 export class FakeReplica implements TieredReplica, TieredLog {
   readonly retentionHolds = () => undefined
+  ageStartOf: TieredLog['ageStartOf'] = (newestMs) => newestMs
   readonly topic = 'orders'
   readonly topicId = topicId
   readonly isReadable = true

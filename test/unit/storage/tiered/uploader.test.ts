@@ -169,6 +169,18 @@ describe('retention', () => {
     expect([names(), counts.errors]).toEqual([['32-48-0', '32.start', '48-64-0'], 0])
   })
 
+  test('by time counts from the upload if that was a late write', async () => {
+    const { simulation, tiered } = setUp()
+    const replica = new FakeReplica().append(8)
+    replica.ageStartOf = Math.max
+    const partition = await tiered(replica)
+    replica.settings = { isCopyDisabled: true, retentionMs: hourMs, retentionBytes: -1 }
+    await simulation.runFor(hourMs - 60_000)
+    expect([replica.logStartOffset, partition.maxTimestampBelow(16) > hourMs]).toEqual([0, true])
+    await simulation.runFor(120_000)
+    expect(replica.logStartOffset).toBe(16)
+  })
+
   test('by time stops at the first young slice, and reaches the disk only after the last slice', async () => {
     const { simulation, platform, tiered } = setUp()
     const replica = new FakeReplica().append(8).append(8, { timestamp: platform.clock.now() }).append(8)

@@ -14,14 +14,18 @@ import {
   replaceFiles,
 } from '../support.ts'
 
+/** Records of this age have expired, and are no late write. */
+const justExpiredMs = 7 * 86_400_000 + 1000
+
 async function filledLogs(count: number, keys: Keys) {
   const simulation = createSimulation({ seed: 3 })
   const { platform } = simulation.host('a')
   const manager = await simulation.run(openLogs(platform))
   const logs = []
+  const timestamp = platform.clock.now() - justExpiredMs
   for (let partition = 0; partition < count; partition++) {
     const log = await simulation.run(openLog(manager, { 'internal.segment.bytes': 200, ...keys }, partition))
-    for (let i = 0; i < 5; i++) appended(log, batchOf(2, `v${i}`, { timestamp: 1000 }))
+    for (let i = 0; i < 5; i++) appended(log, batchOf(2, `v${i}`, { timestamp }))
     await simulation.run(log.flush())
     log.setHighWatermark(log.logEndOffset)
     logs.push(log)
@@ -57,7 +61,8 @@ test('a retention pass over many logs stores their starts in few writes, each be
   const storedAtMove: (number | undefined)[] = []
   const fill = async (partition: number) => {
     const log = await openLog(manager, { 'internal.segment.bytes': 100 }, partition)
-    for (const timestamp of [1000, platform.clock.now()]) appended(log, batchOf(1, 'v', { timestamp }))
+    for (const timestamp of [platform.clock.now() - justExpiredMs, platform.clock.now()])
+      appended(log, batchOf(1, 'v', { timestamp }))
     await log.flush()
     log.setHighWatermark(log.logEndOffset)
     const onLogStartMoved = () => storedAtMove.push(stored.get(`orders-${partition}`))

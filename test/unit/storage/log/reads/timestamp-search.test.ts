@@ -44,6 +44,7 @@ test('retention loads no indexes', async () => {
   const { simulation, logs, log, loaded } = await reopened((offset) => startMs - 1e9 + offset)
   await simulation.run(openLog(logs, { ...keys, 'retention.ms': 1000 }))
   log.setHighWatermark(1000)
+  await simulation.runFor(1001)
   await simulation.run(logs.enforceRetention())
   expect([log.logStartOffset, loaded]).toEqual([1000, []])
 })
