@@ -37,8 +37,8 @@ function replace(admin: Admin, name: string, settings: Record<string, string>, t
 }
 
 describe('a group', () => {
-  async function afterFirstRecord(options: Parameters<typeof startBroker>[0] = {}) {
-    const scene = await setUp({ ...options, topics: ['orders'] })
+  async function afterFirstRecord(options: Parameters<typeof startBroker>[0] = {}, topic = 'orders') {
+    const scene = await setUp({ ...options, topics: [topic] })
     const read = async (count: number, fromBeginning = false) => {
       const consumer = scene.kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
       const values: string[] = []
@@ -50,7 +50,7 @@ describe('a group', () => {
         .finally(() => consumer.disconnect())
       return values
     }
-    await scene.broker.produce('orders', { value: 'first' })
+    await scene.broker.produce('orders', { value: 'first', partition: 0 })
     await read(1, true)
     return { ...scene, read }
   }
@@ -64,6 +64,14 @@ describe('a group', () => {
       0: '1',
       1: '0',
     })
+    expect(await read(1)).toEqual(['early'])
+  })
+
+  test('at latest reads the first records of a partition that was empty when it started', async () => {
+    const { broker, admin, read } = await afterFirstRecord({}, 'orders:2')
+    const offsets = async () => (await admin.fetchOffsets({ groupId: 'billing' }))[0]!.partitions
+    await expect.poll(offsets).toHaveLength(2)
+    await broker.produce('orders', { value: 'early', partition: 1 })
     expect(await read(1)).toEqual(['early'])
   })
 
@@ -183,6 +191,15 @@ test.for([CompressionTypes.None, CompressionTypes.GZIP])(
     for (const topic of ['kept', 'stamped', 'compacted']) await send(topic, '1790000000')
   },
 )
+
+test('imported records stay for one retention from their write', async () => {
+  await using broker = await startBroker({ clock: 'manual', topics: ['readings'] })
+  await broker.produce('readings', { value: 'old', timestamp: broker.clock.now() - 30 * dayMs })
+  await broker.clock.advance(6.9 * dayMs)
+  expect(await broker.records('readings')).toHaveLength(1)
+  await broker.clock.advance(0.2 * dayMs)
+  expect(await broker.records('readings')).toEqual([])
+})
 
 test('one request cannot end both a schedule and its compaction', async () => {
   const { broker, admin } = await setUp({ topics: ['emails'] })

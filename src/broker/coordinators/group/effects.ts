@@ -49,7 +49,7 @@ export type EpochReason =
 /** Group events for the log. */
 export type GroupNews = News &
   (
-    | { readonly message: 'share group changed' | 'disconnected member dropped' }
+    | { readonly message: 'share group changed' | 'disconnected member dropped' | 'idle groups expire early' }
     | {
         readonly message: 'group rebalance began'
         readonly fields: {

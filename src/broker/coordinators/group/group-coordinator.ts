@@ -42,6 +42,8 @@ import { type DeletedTopic, MissedDeletions, type OffsetRemoval, TopicDeletion }
 import { GroupProbe } from './probe.ts'
 import { type GroupRecord, groupRecordCodec } from './records.ts'
 import { noShareState, ShareGroupCoordinator, type ShareGroupOptions } from './share/share-group-coordinator.ts'
+import type { EndOffsets } from './share/types.ts'
+import { StartFinder } from './start-finder.ts'
 import type {
   DeleteGroupResponse,
   DescribeGroupResponse,
@@ -72,6 +74,8 @@ export interface GroupCoordinatorOptions {
   readonly context?: GroupContext
   /** Without it, no member can join a share group. */
   readonly share?: ShareGroupOptions
+  /** Without it, no partition counts as empty at a group's start. */
+  readonly endOffsets?: EndOffsets
   readonly store: PartitionStore
   /** Without it, offsets in transactions are refused. */
   readonly membership?: TransactionMembership
@@ -114,6 +118,7 @@ export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<GroupMachine, GroupRecord, GroupTimer>
   readonly #consumers: ConsumerCoordinator
+  readonly #starts: StartFinder
   /** Undefined unless disconnected members are dropped early. */
   readonly #connections: MemberConnections | undefined
   /** All partitions look for a deleted topic at once, so they take turns. */
@@ -157,9 +162,12 @@ export class GroupCoordinator {
       onLoaded: (partition) => {
         this.#deletionPacer.beginStretch() // the first slice comes before any request
         if (wasDeleted !== undefined) void this.#deleteTopics(partition, new MissedDeletions(wasDeleted))
+        this.#starts.onLoaded(partition)
       },
+      onWritten: (records, partition) => this.#starts.onWritten(records, partition),
       onNews: ({ message, fields }, partition) => logger.info({ partition, ...fields }, message),
     })
+    this.#starts = new StartFinder(this.#runtime, platform, options.endOffsets)
     if (config.disconnectedMemberGraceMs === undefined) return
     this.#connections = new MemberConnections({
       clock: platform.clock,
@@ -187,6 +195,7 @@ export class GroupCoordinator {
 
   stop(): void {
     this.shareGroups.stop()
+    this.#starts.stop()
     this.#runtime.stop()
   }
 

@@ -19,6 +19,7 @@ import type { GroupMetadataRecord, GroupRecord, OffsetRecord } from './records.t
 import { ShareGroup } from './share/share-group.ts'
 import { ShareMembers } from './share/share-members.ts'
 import { StateChanges } from './share/state-changes.ts'
+import { StartRules } from './start-rules.ts'
 import type { DescribeGroupResponse, ListedGroup } from './types.ts'
 
 /** Groups that one turn of the loop gives their timers after a load. */
@@ -32,6 +33,7 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
   readonly members: ClassicGroups
   readonly consumers: ConsumerGroups
   readonly offsets: OffsetRules
+  readonly starts: StartRules
   readonly shareMembers: ShareMembers
   readonly shareState: StateChanges
   readonly disconnected: DisconnectedMembers
@@ -53,7 +55,8 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     const consumer = config.consumer ?? consumerProtocolOff
     this.consumers = new ConsumerGroups(consumer, context, this.#groups)
     this.#hostedMembers = new HostedClassicMembers(consumer, context, this.#groups, this.members)
-    this.offsets = new OffsetRules(config, this.#groups, this.members, context)
+    this.offsets = new OffsetRules(config, this.#groups, this.members, context, probe)
+    this.starts = new StartRules(this.#groups, context)
     this.disconnected = new DisconnectedMembers(config.disconnectedMemberGraceMs ?? Number.POSITIVE_INFINITY, this)
   }
 

@@ -67,13 +67,13 @@ export class GroupTable {
 
   /** Undefined if there is no such group, or it has another type. */
   find<G extends Group>(groupId: string, type: GroupClass<G>): G | undefined {
-    const group = this.#touch(groupId)
+    const group = this.touch(groupId)
     return group instanceof type ? group : undefined
   }
 
   /** Finds or creates the group. A group of another type is replaced, and only its offsets are kept. */
   claim<G extends Group>(groupId: string, type: GroupClass<G>): G {
-    const old = this.#touch(groupId)
+    const old = this.touch(groupId)
     if (old instanceof type) return old
     const group = new type(groupId, old)
     this.#groups.set(keyOfId(groupId), group)
@@ -83,15 +83,15 @@ export class GroupTable {
 
   /** Reverses `claim` after a refused append. `old` is the group that it replaced, if any. */
   restore(groupId: string, old: Group | undefined): void {
-    this.#touch(groupId)
+    this.touch(groupId)
     if (old === undefined) this.#groups.delete(keyOfId(groupId))
     else this.#groups.set(keyOfId(groupId), old)
-    this.#touch(groupId)
+    this.touch(groupId)
   }
 
   /** The group that takes a committed offset. As in Kafka, an id with nothing but offsets is a classic group. */
   holderOfOffsets(groupId: string): Group {
-    return this.#touch(groupId) ?? this.claim(groupId, ClassicGroup)
+    return this.touch(groupId) ?? this.claim(groupId, ClassicGroup)
   }
 
   /** Removes a group that is not classic, after its tombstone. Its offsets remain. */
@@ -101,10 +101,11 @@ export class GroupTable {
 
   /** Drops a vacant group from memory. It was never stored, or its tombstone is stored. */
   forgetIfVacant(group: Group): void {
-    if (group.isVacant && this.#touch(group.groupId) === group) this.#groups.delete(keyOfId(group.groupId))
+    if (group.isVacant && this.touch(group.groupId) === group) this.#groups.delete(keyOfId(group.groupId))
   }
 
-  #touch(groupId: string): Group | undefined {
+  /** As `get`, for a caller that may change the group's size. */
+  touch(groupId: string): Group | undefined {
     const group = this.get(groupId)
     if (group !== undefined) this.#touched.add(group)
     return group

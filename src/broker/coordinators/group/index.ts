@@ -4,6 +4,7 @@
  * `api/` calls `GroupCoordinator` with the requests and answers of `types.ts`.
  * Each partition of `__consumer_offsets` is a pure `GroupMachine`: `ClassicGroups` has the rules of
  * membership, `OffsetRules` those of offsets, `ClassicGroup` is one group's state and lists the states.
+ * `TopicStart` says where a group is at offset 0 without a commit, and `IdleGroups` bounds the memory of unused groups.
  * `share/` has the membership of share groups. Their records are delivered by the top-level `share/`.
  *
  * `consumer/` has the groups of KIP-848, whose partitions the broker assigns: `ConsumerGroups` has the rules,
@@ -27,7 +28,7 @@
  * `__consumer_offsets` holds Kafka's record formats, so that Kafka's tools can read them:
  *
  *     group    GroupMetadataKey -> GroupMetadataValue version 3, or a tombstone
- *     offset   OffsetCommitKey  -> OffsetCommitValue version 4 (1 where the commit had its own retention), or a tombstone
+ *     offset   OffsetCommitKey  -> OffsetCommitValue version 4 (1 and OffsetCommitTags if the commit had its own retention), or a tombstone
  *     consumer the record types 3, 5 to 8 and 16; see `ConsumerRecord`
  *
  * Differences from Kafka: a group gets its first record with its first assignment, not at its creation. Absent static

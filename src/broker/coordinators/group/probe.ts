@@ -4,9 +4,12 @@ import type { Counter, Metrics } from '../../../foundation/telemetry/index.ts'
 export class GroupProbe {
   readonly begunRebalances: Counter
   readonly completedRebalances: Counter
+  /** See `idle-groups.ts`. */
+  readonly groupsExpiredEarly: Counter
 
   constructor(metrics: Metrics) {
     this.begunRebalances = metrics.counter('group-rebalance-count')
     this.completedRebalances = metrics.counter('group-completed-rebalance-count')
+    this.groupsExpiredEarly = metrics.counter('group-early-expiry-count')
   }
 }

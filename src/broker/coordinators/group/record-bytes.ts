@@ -30,9 +30,8 @@ export function bytesOf<M extends Message>(
   return Buffer.concat(writer.finish())
 }
 
-/** Decodes a value that begins with its version. Throws on an unknown version. */
-export function readValue<F extends Message['fields']>(message: Message<F>, bytes: Buffer) {
-  const reader = new Reader(bytes)
+/** Decodes a value that begins with its version. Throws on an unknown version. A given `reader` then stands behind it. */
+export function readValue<F extends Message['fields']>(message: Message<F>, bytes: Buffer, reader = new Reader(bytes)) {
   const version = reader.int16()
   const { min, max } = message.versions
   if (version < min || version > max) throw new GroupRecordError(message.name, version, max)

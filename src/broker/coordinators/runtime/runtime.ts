@@ -88,6 +88,8 @@ export interface CoordinatorRuntimeOptions<M extends StateMachine<R, E, K>, R, E
   readonly onTask?: (task: K, leadership: Leadership) => void
   /** Called in the turn in which a partition's state is loaded, before any request sees it. */
   readonly onLoaded?: (partition: number) => void
+  /** Called in the turn in which `records` are appended and applied. They are not committed yet. */
+  readonly onWritten?: (records: readonly R[], partition: number) => void
   /** The state of a partition may have changed, or will when what was written is committed. */
   readonly onChange?: (() => void) | undefined
 }
@@ -327,6 +329,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     this.#changeTimers(shard, outcome.timers)
     const keys = new Set(records.map((record) => shard.machine.keyOf(record)))
     this.#awaitCommit(shard, keys, outcome, appended.committed)
+    this.#options.onWritten?.(records, shard.partition.partition)
   }
 
   #awaitCommit(

@@ -332,6 +332,11 @@ export const topicMetrics: Sections = {
       probed('group-completed-rebalance-count'),
     ),
     counter(
+      'rookery_groups_expired_early_total',
+      'Groups that lost their offsets after more than 7 idle days, because such groups had used up their memory.',
+      probed('group-early-expiry-count'),
+    ),
+    counter(
       'rookery_transaction_commits_total',
       'Transactions that this coordinator committed.',
       probed('transaction-commit-count'),

@@ -27,8 +27,9 @@ export function endOffsetsFrom(brokers: Brokers, replicas: Pick<ReplicaService, 
   const readHere = async (asked: Asked) => {
     const { topic, partition } = asked
     const latest = { currentLeaderEpoch: -1, isolation: 'read-uncommitted', target: 'latest' } as const
-    const outcome = await replicas.listOffset({ topic, partition, ...latest })
-    if (outcome.ok) asked.end = outcome
+    // The replica's data thread may end meanwhile.
+    const outcome = await replicas.listOffset({ topic, partition, ...latest }).catch(() => undefined)
+    if (outcome?.ok) asked.end = outcome
   }
   return async (partitions) => {
     const { topics } = brokers.image()

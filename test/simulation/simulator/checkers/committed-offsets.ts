@@ -36,7 +36,8 @@ export class CommittedOffsets implements Checker {
     const commits = this.#of(key)
     const settled = commits.filter(({ ackedAt }) => ackedAt <= sentAt)
     const violation = (message: string) => new PropertyViolation('committed offsets stay', `${message} (${key})`)
-    if (offset === -1) {
+    // A group is at 0 without a commit where it came before the first record.
+    if (offset === -1 || (offset === 0 && metadata === '')) {
       if (settled.length > 0) throw violation(`${settled.at(-1)!.metadata} was acknowledged, and nothing is committed`)
       return
     }

@@ -28,6 +28,7 @@ import {
   type Ticket,
 } from '../../../../../src/broker/coordinators/runtime/index.ts'
 import { mapEntryBytes, zeroUuid } from '../../../../../src/foundation/base/index.ts'
+import { ConsumerProtocolSubscription, encodeMessage, Writer } from '../../../../../src/foundation/protocol/index.ts'
 
 export const defaultConfig: GroupConfig = {
   minSessionTimeoutMs: 6000,
@@ -308,6 +309,16 @@ export class Bench {
     }
   }
 }
+
+function subscription(topics: readonly string[]): Buffer {
+  const writer = new Writer()
+  writer.int16(1)
+  encodeMessage(ConsumerProtocolSubscription, 1, { topics, userData: null, ownedPartitions: [] }, writer)
+  return Buffer.concat(writer.finish())
+}
+
+/** The fields of a join by a consumer of `topics`. */
+export const reading = (...topics: string[]) => ({ protocols: [{ name: 'range', metadata: subscription(topics) }] })
 
 function identity(member: string | MemberIdentity): MemberIdentity {
   return typeof member === 'string' ? { memberId: member, groupInstanceId: null } : member

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { classicOnly } from '../../../../../src/broker/coordinators/group/context.ts'
+import { Effects } from '../../../../../src/broker/coordinators/group/effects.ts'
 import type { OffsetCommitRequest } from '../../../../../src/broker/coordinators/group/index.ts'
 import { TopicDeletion } from '../../../../../src/broker/coordinators/group/offset-rules.ts'
 import { type Uuid, zeroUuid } from '../../../../../src/foundation/base/index.ts'
-import { ConsumerProtocolSubscription, encodeMessage, Writer } from '../../../../../src/foundation/protocol/index.ts'
-import { Bench, defaultConfig, good, sessionMs } from './bench.ts'
+import { Bench, defaultConfig, good, reading, sessionMs } from './bench.ts'
 
 const refused = (reason: string) => expect.objectContaining({ ok: false, reason })
 const day = 24 * 3600_000
@@ -18,15 +18,6 @@ function topic(name: string, ...offsets: number[]): OffsetCommitRequest['topics'
     partitions: offsets.map((offset, partition) => ({ partition, offset, leaderEpoch: -1, metadata: null })),
   }
 }
-
-function subscription(topics: readonly string[]): Buffer {
-  const writer = new Writer()
-  writer.int16(1)
-  encodeMessage(ConsumerProtocolSubscription, 1, { topics, userData: null, ownedPartitions: [] }, writer)
-  return Buffer.concat(writer.finish())
-}
-
-const reading = (...topics: string[]) => ({ protocols: [{ name: 'range', metadata: subscription(topics) }] })
 
 describe('OffsetCommit', () => {
   test('by nobody makes a group that only commits offsets', () => {
@@ -211,6 +202,7 @@ describe('Retention', () => {
     const { ids, generation } = bench.stable(1, request)
     const member = { memberId: ids[0]!, generationId: generation }
     bench.commit({ ...member, topics: [topic('read', 1), topic('unread', 1)] })
+    bench.advance(offsetsRetentionCheckIntervalMs)
     bench.now = {
       ...bench.now,
       wallMs: bench.now.wallMs + offsetsRetentionMs,
@@ -494,4 +486,32 @@ test('a running group forgets a dropped topic sooner than an empty group forgets
     bench.heartbeat(ids[0]!, generation)
   }
   expect([bench.offset('g'), bench.offset('empty') >= 0]).toEqual([-1, true])
+})
+
+test.for(['drop', 'load', 'second drop'])('the retention of a quiet topic counts from the %s', (event) => {
+  const bench = new Bench({ droppedTopicRetentionMs: day / 24, offsetsRetentionMs: 365 * day })
+  bench.commit()
+  bench.advance(30 * day)
+  const runFor = (ms: number, ...topics: string[]) => {
+    const { ids } = bench.stable(1, { ...reading(...topics), sessionTimeoutMs: day })
+    bench.advance(ms)
+    return () => bench.leave(ids[0]!)
+  }
+  const stop = runFor(event === 'drop' ? 0 : day / 48, 'other')
+  if (event === 'load') bench.reload()
+  if (event === 'second drop') {
+    stop()
+    const stopAgain = runFor(0, 't')
+    bench.ask((machine, now) => {
+      const effects = new Effects(now)
+      machine.starts.begin('g', effects)
+      return effects
+    })
+    stopAgain()
+    runFor(0, 'other')
+  }
+  bench.advance(day / 24 - 1)
+  expect(bench.offset()).toBe(5)
+  bench.advance(2 * offsetsRetentionCheckIntervalMs)
+  expect(bench.offset()).toBe(-1)
 })
