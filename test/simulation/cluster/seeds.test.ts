@@ -83,6 +83,7 @@ test.for([
   ['long-pause,admins,hasty-producers,snapshots', { confirmedChanges: 20, snapshotsApplied: 1 }],
   ['late-metadata,recreated-topics,newcomers', { recreatedTopics: 2, newcomers: 2 }],
   ['stop,slow-calls,sparse-records', { slowCalls: 10, sparseRecords: 10 }],
+  ['kill,old-records,latest-groups', { oldRecords: 4, latestGroups: 6 }],
 ] as const)('no node of the swarm acts on stale knowledge with %s', { timeout }, async ([names, least]) => {
   await expectSeedsPass(['swarm'], { seeds: 2, only: names.split(','), least })
 })

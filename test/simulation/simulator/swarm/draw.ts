@@ -93,6 +93,8 @@ const staleFeatures = {
   'recreated-topics': 0.35,
   'sparse-records': 0.35,
   newcomers: 0.45,
+  'old-records': 0.35,
+  'latest-groups': 0.35,
 } as const
 /** Each gets a round of its own, after the other rounds. */
 const longFaults = { 'long-cut': 0.45, 'long-pause': 0.25, 'late-metadata': 0.4 } as const
@@ -139,14 +141,14 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   [/^slip-(all-nodes|metadata)$/, /^rescue$/],
   // One wrong clock needs two right ones.
   [/^wrong-clock$/, /^clock-jump$/],
-  // A record without a timestamp expires by the clock that wrote its file.
-  [/^(wrong-clock|clock-jump|lasting-belief)$/, /^(sparse-records|hasty-producers)$/],
+  // A record without a timestamp, or with an expired one, expires by the clock that wrote its file.
+  [/^(wrong-clock|clock-jump|lasting-belief)$/, /^(sparse-records|hasty-producers|old-records)$/],
   // Clocks that jump for good shorten a retention of seconds to nothing.
   [/^clock-jump$/, /^recreated-topics$/],
   // The limit of 5 s is for one fault at a time.
   [/^lasting/, /^slow-calls$/],
   // These keep creating groups, topics and producers, and would be refused as a flood.
-  [/^small-heap$/, /^(newcomers|recreated-topics|hasty-producers)$/],
+  [/^small-heap$/, /^(newcomers|recreated-topics|hasty-producers|latest-groups)$/],
   // Its brokers give a job up after three short locks, whether a worker has seen it or not.
   [/^queues$/, /^newcomers$/],
   // Slips, rescues and damage expect one log directory. The tenants would be refused as a flood, and have topics with one replica.

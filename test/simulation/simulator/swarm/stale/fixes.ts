@@ -81,6 +81,30 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
     needs: ['sparse-records', 'slow-calls'],
     seed: 193,
   },
+  'late-write': {
+    edits: [
+      {
+        file: 'src/storage/log/segments/segment.ts',
+        text: 'return (await this.#files.platform.files.stat(this.log.path))?.modifiedMs ?? this.createdMs',
+        without: 'return 0',
+      },
+    ],
+    property: /a record stays for its retention: .* of imported/,
+    needs: ['old-records'],
+    seed: 1,
+  },
+  'start-of-a-group': {
+    edits: [
+      {
+        file: 'src/broker/coordinators/group/records.ts',
+        text: 'emptyPartitions.length > 0 &&',
+        without: 'false &&',
+      },
+    ],
+    property: /a group reads a partition that was empty at its start/,
+    needs: ['latest-groups'],
+    seed: 1,
+  },
   'offset-of-a-deleted-topic': {
     edits: [{ file: 'src/broker/node/services/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
     property: /offsets go with their topic/,

@@ -18,6 +18,8 @@
  * - `recreated-topics` delete a topic during offset commits, create it again, and lift its retention. The offsets go, and the new
  *   records stay.
  * - `sparse-records` write about as often as records expire. A record stays for its retention.
+ * - `old-records` are imported with last month's timestamps. Each stays for its retention from its write.
+ * - `latest-groups` start on empty partitions, commit only one, and restart. They are at 0 in the others.
  * - `newcomers` start consumers, workers and transactions of our client at any time, in groups of up to three. Each finishes its
  *   work, also while a node stays cut off.
  */
@@ -33,7 +35,9 @@ import { SlowCalls } from '../../platform/slow-calls.ts'
 import type { Name } from '../draw.ts'
 import { adminSettings, adminWorkload } from './admins.ts'
 import { hastyWorkload } from './hasty-producers.ts'
+import { latestGroupsWorkload } from './latest-groups.ts'
 import { Newcomers, newcomerSettings } from './newcomers.ts'
+import { oldRecordsWorkload } from './old-records.ts'
 import { recreationWorkload } from './recreated-topics.ts'
 import { roamingWorkload } from './roaming.ts'
 import { sparseWorkload } from './sparse-records.ts'
@@ -62,6 +66,8 @@ export function staleKnowledge(has: (name: Name) => boolean, isDamaging: boolean
       ...feature('admins', (stage) => adminWorkload(stage, !isDamaging)),
       ...feature('recreated-topics', recreationWorkload),
       ...feature('sparse-records', sparseWorkload),
+      ...feature('old-records', oldRecordsWorkload),
+      ...feature('latest-groups', latestGroupsWorkload),
       ...feature('newcomers', (stage) => new Newcomers(stage)),
     ]
   }
