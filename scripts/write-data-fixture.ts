@@ -14,6 +14,7 @@ import { apis, buildBatch, ErrorCode } from '../src/foundation/protocol/index.ts
 import { connect } from '../test/support/clients/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../test/support/clients/producing.ts'
 import { until } from '../test/support/condition.ts'
+import { joinAndLeave } from '../test/support/groups/join-and-leave.ts'
 import { BrokerProcess } from '../test/support/processes/broker-process.ts'
 import { avroRecord } from '../test/support/schemas/registry.ts'
 import { setPassword } from '../test/support/security/logins.ts'
@@ -26,6 +27,7 @@ import {
   fixtureBatch,
   fixtureGroup,
   fixtureOptions,
+  groupOffsetsOf,
   partitionOf,
   registryOf,
 } from '../test/support/storage/data-fixtures.ts'
@@ -65,6 +67,7 @@ async function write(checkout: string, target: string): Promise<void> {
     await (await registryOf(broker)).register('orders-value', avroRecord('order'))
   }
   if (hasSource('config/topic-state.ts')) await writeMovedTopics(client)
+  if (existsSync(join(checkout, 'src/broker/coordinators/group/topic-start.ts'))) await writeGroupStarts(client)
   const configs = [{ name: 'message.max.bytes', configOperation: 0, value: '2000000' }]
   const resources = [{ resourceType: brokerResource, resourceName: '', configs }]
   await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
@@ -162,6 +165,19 @@ async function commitOffsets(client: KafkaClient): Promise<void> {
     const answer = await client.request(apis.OffsetCommit, 8, { groupId: fixtureGroup, memberId: '', topics })
     return answer.topics[0]?.partitions[0]?.errorCode === ErrorCode.NONE
   }, 'the offsets are committed')
+}
+
+/** The group comes to two empty topics, and commits one partition of each. The second commit has its own retention. */
+async function writeGroupStarts(client: KafkaClient): Promise<void> {
+  const topics = ['refunds', 'returns']
+  for (const name of topics) await createTopic(client, name, 2, { 'retention.ms': -1 })
+  await joinAndLeave(client, fixtureGroup, topics, async (commit) => {
+    await commit('refunds', 0)
+    await commit('returns', 0, Number.MAX_SAFE_INTEGER)
+    const zeros = async () => (await groupOffsetsOf(client)).filter((each) => /^re.*-1 0/.test(each))
+    await until(async () => (await zeros()).length === 2, 'the group has its starts')
+  })
+  for (const name of topics) await produceBatch(client, name, 1, fixtureBatch('first=1'))
 }
 
 async function moveOrders(client: KafkaClient, path: string): Promise<void> {

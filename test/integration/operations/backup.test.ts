@@ -11,7 +11,9 @@ import {
 } from '../../../src/client/engine/index.ts'
 import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
+import { joinAndLeave } from '../../support/groups/join-and-leave.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'
 import { expectRestoreAfterLoss } from '../../support/storage/backups.ts'
@@ -55,6 +57,21 @@ const cut = async (broker: Broker, beforeOffset: number) =>
 test('a backup in a directory is taken under transactional load, and restores into one node and into three', async () => {
   await using folder = await temporaryFolder()
   await expectRestoreAfterLoss(folder.path)
+})
+
+test("a group's zero in a partition that was empty at its start survives a backup", async () => {
+  const { source, target, backUp, restore } = await setUp({ topics: ['orders:2'] })
+  const offsetsOf = async ({ bootstrapServers }: Broker) =>
+    (await rookeryInProcess('groups', 'describe', 'billing', '-b', bootstrapServers)).stdout
+  const client = await connect(source.bootstrapServers)
+  await joinAndLeave(client, 'billing', ['orders'], async (commit) => {
+    await commit('orders', 0)
+    await expect.poll(() => offsetsOf(source)).toMatch(/orders +1 +0 /)
+  }).finally(() => client.close())
+  await source.produce('orders', { value: 'first', partition: 1 }, inTime)
+  await backUp()
+  expect(await restore()).toMatchObject({ code: 0 })
+  expect(await offsetsOf(target)).toMatch(/orders +1 +0 +1 +1 /)
 })
 
 test('restore --until brings back a deleted topic as it was at that time', async () => {
@@ -361,21 +378,29 @@ async function copyOfFixture(name: string, storedAt: Date) {
   return folder
 }
 
-test('a backup of 0.14 restores its records, its offsets, and its done, failed and waiting jobs', async () => {
-  await using folder = await copyOfFixture('backup-0.14', new Date('2027-01-08T01:10:01Z'))
-  await using target = await startBroker()
-  const address = target.bootstrapServers
-  expect(await rookeryInProcess('restore', '--from', folder.path, '-b', address)).toMatchObject({ code: 0 })
-  expect(await contents(target)).toEqual(['0 tea', '1 latte'])
-  expect((await rookeryInProcess('groups', 'describe', 'billing', '-b', address)).stdout).toMatch(/orders +0 +1 /)
-  const values: string[] = []
-  const emails = { bootstrapServers: address, topic: 'emails' }
-  await using _worker = await work({ ...emails, group: 'mailers' }, (job) => void values.push(job.json()))
-  await target.waitForQueue('mailers', 'emails', inTime)
-  await using queue = await openQueue(emails)
-  const { jobs: failed } = await queue.list('failed', { group: 'mailers' })
-  expect([values, failed.map((job) => job.json())]).toEqual([['waiting'], ['failed']])
-})
+test.for([
+  ['0.14', '2027-01-08T01:10:01Z'],
+  ['0.15', '2027-01-09T06:09:54Z'],
+] as const)(
+  'a backup of %s restores its records, its offsets, and its done, failed and waiting jobs',
+  async ([release, storedAt]) => {
+    await using folder = await copyOfFixture(`backup-${release}`, new Date(storedAt))
+    await using target = await startBroker()
+    const address = target.bootstrapServers
+    // The backup may be older than its retention by now.
+    const restored = await rookeryInProcess('restore', '--from', folder.path, '--keep-records', '-b', address)
+    expect(restored).toMatchObject({ code: 0 })
+    expect(await contents(target)).toEqual(['0 tea', '1 latte'])
+    expect((await rookeryInProcess('groups', 'describe', 'billing', '-b', address)).stdout).toMatch(/orders +0 +1 /)
+    const values: string[] = []
+    const emails = { bootstrapServers: address, topic: 'emails' }
+    await using _worker = await work({ ...emails, group: 'mailers' }, (job) => void values.push(job.json()))
+    await target.waitForQueue('mailers', 'emails', inTime)
+    await using queue = await openQueue(emails)
+    const { jobs: failed } = await queue.list('failed', { group: 'mailers' })
+    expect([values, failed.map((job) => job.json())]).toEqual([['waiting'], ['failed']])
+  },
+)
 
 test('a backup of 0.13 restores with all its keys, and still has the records that its cluster lost', async () => {
   await using folder = await copyOfFixture('backup-0.13', new Date('2027-01-04T12:42:08Z'))

@@ -145,7 +145,7 @@ async function settingsOf(client: KafkaClient, resourceType: number, resourceNam
   return Object.fromEntries(set.map(({ name, value }) => [name, value]))
 }
 
-async function groupOffsetsOf(client: KafkaClient): Promise<string[]> {
+export async function groupOffsetsOf(client: KafkaClient): Promise<string[]> {
   const fetch = () => client.request(apis.OffsetFetch, 7, { groupId: fixtureGroup, topics: null })
   await until(async () => (await fetch()).errorCode === ErrorCode.NONE, 'the group is loaded')
   const offsets = (await fetch()).topics.flatMap(({ name, partitions }) =>
