@@ -7,6 +7,7 @@ import {
   type MessageInput,
 } from '../../../src/foundation/protocol/index.ts'
 import { until } from '../../support/condition.ts'
+import { batchOf } from '../batches.ts'
 import type { Recorder } from '../recorder.ts'
 import type { Scenarios } from '../scenario.ts'
 import { TransactionalClient } from '../transactional-client.ts'
@@ -139,6 +140,9 @@ export const consumerGroupScenarios: Scenarios = {
   'commits and fetches name a member epoch, every version': async (broker) => {
     const group = await ConsumerGroup.create(broker, 'g')
     const { groupId, topic: name, topicId } = group
+    // Rookery would give the group the offset 0 in partitions that are empty when it joins.
+    const partitionData = [0, 1, 2, 3].map((index) => ({ index, records: batchOf(1) }))
+    await broker.ask(apis.Produce, 9, { acks: -1, timeoutMs: 5000, topicData: [{ name, partitionData }] })
     const { memberEpoch: first } = await group.join('a')
     await group.beat('a', group.owning(0, 1, 2, 3))
     await group.join('b')
