@@ -6,13 +6,16 @@ import { type Environment, elementsOf, protocolsOf, type Setting } from '../sett
 
 interface Surroundings {
   readonly env?: Environment | undefined
-  readonly readFile?: ((path: string) => string) | undefined
+  readonly readFile?: ((path: string, comments?: RegExp) => string) | undefined
 }
 
 /** The text of a setting, or the file that it was read from. */
 type Value = string | { readonly path: string; readonly text: string } | undefined
 
 const certificateFolders = ['/opt/bitnami/kafka/config/certs', '/bitnami/kafka/config/certs']
+
+/** A JKS store is no text, and a PEM file may have any bytes around its blocks. The loader of stores judges both. */
+const anyBytes = /.+/gs
 
 /** Adds the settings that the image's start script would write. Given settings stay. */
 export function applyBitnamiSecurity(
@@ -99,8 +102,9 @@ export function isBitnami(env: Environment): boolean {
 function storeSettings(settings: ReadonlyMap<string, Setting>, { env = {}, readFile }: Surroundings) {
   const find = (name: string) =>
     certificateFolders.flatMap((folder) => {
+      const path = `${folder}/${name}`
       try {
-        return readFile === undefined ? [] : { path: `${folder}/${name}`, text: readFile(`${folder}/${name}`) }
+        return readFile === undefined ? [] : { path, text: readFile(path, anyBytes) }
       } catch {
         return [] // A missing store is reported with the TLS settings.
       }

@@ -1,6 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { readTextFile } from '../../../../src/cli/local-files/settings-files.ts'
 import { parseConfig } from '../../../../src/foundation/config/index.ts'
 import { rookeryInProcess } from '../../../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../../../support/processes/free-ports.ts'
@@ -143,7 +144,7 @@ describeWithPeer('openssl', 'the settings of a secured Kafka', () => {
   test("Bitnami's folder of certificates is found, and client certificates are required as there", () => {
     const certs = '/bitnami/kafka/config/certs/'
     const env = { KAFKA_CFG_LISTENERS: 'SSL://localhost:0', KAFKA_CERTIFICATE_PASSWORD: 'changeit' }
-    const readFile = (path: string) => readFileSync(at(path.replace(certs, '')), 'latin1')
+    const readFile = (path: string, comments?: RegExp) => readTextFile(at(path.replace(certs, '')), comments)
     expect(parseConfig({ env, readFile }).listenerTls.get('SSL')?.config).toMatchObject({
       clientAuth: 'required',
       keyStore: { location: { text: `${certs}kafka.keystore.jks` }, password: { text: 'changeit' } },
