@@ -3,6 +3,9 @@ import { UsageError } from './errors.ts'
 /** Comment lines of settings files and lists of users. A line that continues a value is not one. */
 export const commentLines = /(?<!\\\r?\n)^[ \t\f]*[#!].*/gm
 
+/** Comments of schemas and JAAS files. One begins with a slash that is outside the strings of its line. */
+export const slashComments = /\/(?=[/*])(?<=^(?:[^"\n]|"(?:[^"\\\n]|\\.)*")*\/)(?:\/.*|\*[\s\S]*?\*\/)/gm
+
 /** The decoder turns a byte that is not UTF-8 into the replacement character, and UTF-16 has zeros. */
 const strayCharacters = /[\0\ufffd]/g
 
@@ -12,6 +15,8 @@ const strayCharacters = /[\0\ufffd]/g
  */
 export function decodeTextFile(bytes: Uint8Array, comments?: RegExp): string {
   const text = new TextDecoder().decode(bytes)
+  // The search for comments is slow on a long line, such as a minified schema.
+  if (text.search(strayCharacters) < 0) return text
   const checked = comments ? text.replace(comments, (comment) => comment.replace(strayCharacters, '?')) : text
   const position = checked.search(strayCharacters)
   if (position < 0) return checked

@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/index.ts'
+import { messageOf, slashComments } from '../../base/index.ts'
 import type { ConfigEntry } from '../config-entry.ts'
 import { shortened } from '../config-error.ts'
 import { allowedText } from '../keys/allowed-text.ts'
@@ -145,7 +145,7 @@ export class SaslSettings {
         return properties.get(name)!
       })
     try {
-      const sections = parseJaasFile(readFile(path))
+      const sections = parseJaasFile(readFile(path, slashComments))
       const entries =
         sections.get(`${this.listenerName.toLowerCase()}.KafkaServer`) ??
         (isOwnOnly ? [] : sections.get(this.isClient ? 'KafkaClient' : 'KafkaServer'))

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { decodeTextFile } from '../../../../../src/foundation/base/index.ts'
 import {
   type ConfigInput,
   describeBrokerConfig,
@@ -55,6 +56,16 @@ describe('JAAS', () => {
     const config = parse(inCluster, fromFile(file))
     expect(plainOf(config)).toMatchObject({ passwords: new Map([['alice', 'a']]) })
     expect(config.interBrokerLogin).toEqual({ mechanism: 'PLAIN', username: 'admin', password: 'filled' })
+  })
+
+  test('may have stray bytes in the comments of its file, but not in a password', () => {
+    const inLatin1 = (text: string) => ({
+      ...fromFile(''),
+      readFile: (_: string, comments?: RegExp) => decodeTextFile(Buffer.from(text, 'latin1'), comments),
+    })
+    expect(plainOf(parse(inCluster, inLatin1(`// für Köln\n/* Zugänge\nfür alle */ ${file}`)))).toBeDefined()
+    const stray = `in.KafkaServer { ${plainModule} user_bob="a//ü"; };`
+    expect(() => parse(inCluster, inLatin1(stray))).toThrow('line 1 is not UTF-8')
   })
 
   test("a listener's section wins over the general one, and the setting over both", () => {
