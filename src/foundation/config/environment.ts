@@ -22,7 +22,7 @@ const ambiguousVariables =
 
 /** The start scripts of Kafka's images read these, after `KAFKA_`. Rookery applies some of them, and has no use for the others. */
 const imageVariables =
-  /^(\w*OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|HOME|VERSION|(KRAFT_)?CLUSTER_ID|ENABLE_KRAFT|SSL_\w+_(FILENAME|CREDENTIALS)|(CLIENT|CONTROLLER|INTER_BROKER|CERTIFICATE)_(USER|PASSWORD)S?(_FILE)?)$/
+  /^(\w*OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|HOME|VERSION|(KRAFT_)?CLUSTER_ID|ENABLE_KRAFT|SSL_\w+_(FILENAME|CREDENTIALS)|CLIENT_LISTENER_NAME|(CLIENT|CONTROLLER|INTER_BROKER|CERTIFICATE)_(USER|PASSWORD)S?(_FILE)?)$/
 
 /** Any of these shows that the environment was written for a broker. */
 const brokerVariables = [
@@ -56,9 +56,9 @@ export function readEnvironment(all: Environment, findings: Findings): Setting[]
   return settings
 }
 
-/** Only Bitnami's image applies the `KAFKA_TLS_` variables. Elsewhere, one that requires client certificates would not. */
-function isOfImage({ location, text }: Setting, env: Environment): boolean {
-  if (location.startsWith('KAFKA_TLS_')) return isBitnami(env) || text.trim() !== 'required'
+/** Only Bitnami's image applies the `KAFKA_TLS_` variables. */
+function isOfImage({ location }: Setting, env: Environment): boolean {
+  if (location.startsWith('KAFKA_TLS_')) return isBitnami(env)
   return imageVariables.test(location.replace(/^KAFKA_(CFG_)?/, ''))
 }
 

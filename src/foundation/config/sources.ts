@@ -38,25 +38,28 @@ export function readSources(input: ConfigInput, { problems, warnings }: Findings
   for (const [key, value] of Object.entries(input.defaults ?? {})) {
     add({ key, text: String(value), source: 'default', location: 'the defaults' })
   }
-  readFile(input.file ?? '', input.fileName ?? 'server.properties', add, { problems, warnings })
+  const { file = '', fileName = 'server.properties' } = input
+  const properties = readFile(file, fileName, problems)
+  for (const { line, ...property } of properties) {
+    add({ ...property, source: 'file', location: `${fileName} line ${line}` })
+  }
   for (const setting of readEnvironment(input.env ?? {}, { problems, warnings })) add(setting)
   readOverrides(input.overrides ?? [], add, problems)
+  for (const [key, lines] of Map.groupBy(properties, ({ key }) => key)) {
+    if (settings.get(key)?.source === 'file') reviewRepeats(lines, fileName, { problems, warnings })
+  }
   const imageLogDirs = input.env?.[imageVariable]
   if (imageLogDirs) applyImageDefaults(settings, imageLogDirs, { problems, warnings })
   applyBitnamiSecurity(settings, input, problems)
   return settings
 }
 
-function readFile(text: string, fileName: string, add: (setting: Setting) => void, findings: Findings): void {
+function readFile(text: string, fileName: string, problems: ConfigProblem[]): readonly Property[] {
   try {
-    const properties = parseProperties(text)
-    for (const { line, ...property } of properties) {
-      add({ ...property, source: 'file', location: `${fileName} line ${line}` })
-    }
-    for (const lines of Map.groupBy(properties, ({ key }) => key).values()) reviewRepeats(lines, fileName, findings)
+    return parseProperties(text)
   } catch (error) {
-    const message = `${fileName} is not a valid properties file: ${messageOf(error)}`
-    findings.problems.push({ key: undefined, message })
+    problems.push({ key: undefined, message: `${fileName} is not a valid properties file: ${messageOf(error)}` })
+    return []
   }
 }
 

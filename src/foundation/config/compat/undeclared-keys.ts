@@ -4,7 +4,7 @@ import { brokerKeyByName } from '../keys/broker-keys.ts'
 import { brokerSynonymsOf, topicKeys } from '../keys/topic-keys.ts'
 import type { Findings, Setting } from '../setting.ts'
 import { isForeignKey, replacedKeys } from './foreign-keys.ts'
-import { isGuardingKey } from './guarding-keys.ts'
+import { isGuardingKey, isHarmlessVariable } from './guarding-keys.ts'
 import { isKafkaBrokerKey, kafkaBrokerKeys } from './kafka-keys.ts'
 
 const realKeys = [...new Set([...brokerKeyByName.keys(), ...kafkaBrokerKeys])]
@@ -65,7 +65,8 @@ export function reviewUnknownVariables(variables: readonly Setting[], { problems
   const unused: string[] = []
   for (const setting of variables) {
     const { key, location } = setting
-    if (isGuardingKey(key) || isGuardingKey(intendedKeyOf(key) ?? '')) {
+    const isNearMiss = !isKnownKey(key) && (isGuardingKey(key) || isGuardingKey(intendedKeyOf(key) ?? ''))
+    if (isNearMiss && !isHarmlessVariable(setting)) {
       problems.push({ key, message: unknownKeyMessage(setting, problems.length < maxListedProblems) })
     } else unused.push(location)
   }

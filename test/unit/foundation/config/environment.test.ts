@@ -169,7 +169,9 @@ describe("an unknown variable in a broker's environment", () => {
     'SSL_CLIENT_AUTH_REQUIRED',
     'TLS_CLIENT_AUTH',
     'LISTENER_NAME_SSL_SSL_CLIENT_AUTHENTICATION',
-    'LISTENER_SECURITY_PROTOCOL',
+    'TLS_EXTERNAL_CLIENT_AUTH',
+    'LOGS_RETENTION_DAYS',
+    'AUTHORIZATION_CLASS_NAME',
     'AUTHORIZER_CLASS',
     'AUTHORISER_CLASS_NAME',
     'SUPERUSERS',
@@ -181,6 +183,34 @@ describe("an unknown variable in a broker's environment", () => {
     expect(parse({ ...broker, [`KAFKA_${name}`]: '' }).warnings).toEqual([])
   })
 
+  test.each([
+    ['LISTENER_SECURITY_PROTOCOL', 'SASL_SSL'],
+    ['LISTENER_NAME_EXTERNAL', 'SSL'],
+    ['TLS_CLIENT_AUTH', 'REQUIRED'],
+    ['TLS_CLIENT_AUTH', 'true'],
+  ])('is refused if its value asks for protection: KAFKA_%s=%s', (name, text) => {
+    expect(() => parse({ ...broker, [`KAFKA_${name}`]: text })).toThrow(`(KAFKA_${name})`)
+  })
+
+  // Public Compose files have these, and Kafka's images start with them.
+  test.each([
+    ['RETENTION_CHECK_INTERVAL_MS', '300000'],
+    ['CFG_LOG_RETENTION_CHECK_INTERVALS_MS', '300000'],
+    ['LISTENER_SECURITY_PROTOCOL', 'PLAINTEXT'],
+    ['LISTENER_NAME_INTERNAL', 'INSIDE'],
+    ['LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG', 'any'],
+    ['LISTENER_NAME_SASL__SSL_SCRAM_SHA_512_SASL_JAAS_CONFIG', 'any'],
+    ['LISTENER_NAME_EXTERNAL_CONFLUENT_METADATA_SERVER_ENABLE', 'true'],
+    ['CFG_TLS_CLIENT_AUTH', 'required'],
+    ['TLS_CLIENT_AUTH', 'none'],
+    ['TLS_ENABLED', 'true'],
+    ['SUPERUSER_PASSWORD', 'secret'],
+  ])('only gets a warning if nothing is lost or opened without it: KAFKA_%s=%s', (name, text) => {
+    expect(parse({ ...broker, [`KAFKA_${name}`]: text }).warnings).toEqual([
+      `KAFKA_${name}: ignored, because no setting has such a name`,
+    ])
+  })
+
   test('is otherwise named in one line, without its value', () => {
     const env = { KAFKA_TOPIC: 'a', KAFKA_SASL_PASSWORD: 'secret', KAFKA_SSL: 'true', KAFKA_NUM_PARTITION: '3' }
     expect(parse({ ...broker, ...env }).warnings).toEqual([
@@ -190,7 +220,7 @@ describe("an unknown variable in a broker's environment", () => {
 
   test("is skipped if it is an image's own", () => {
     const names = ['OPTS', 'HEAP_OPTS', 'JMX_PORT', 'LOG4J_LOGGERS', 'CLIENT_USERS', 'TLS_TYPE', 'TLS_CLIENT_AUTH']
-    const env = Object.fromEntries(names.map((name) => [`KAFKA_${name}`, 'required']))
+    const env = Object.fromEntries([...names, 'CLIENT_LISTENER_NAME'].map((name) => [`KAFKA_${name}`, 'required']))
     expect(parse({ ...broker, KAFKA_CFG_NODE_ID: '1', ...env }).warnings).toEqual([])
   })
 })
@@ -207,6 +237,14 @@ describe('a key that a file repeats', () => {
       `${key} is set in server.properties line 1 and again in server.properties line 3, which would bring back the default`,
     )
   })
+
+  test.each([{ overrides: ['log.retention.hours=24'] }, { env: { KAFKA_LOG_RETENTION_HOURS: '24' } }])(
+    'is not reported if neither line counts: %j',
+    (stronger) => {
+      const { warnings } = parseConfig({ file: 'log.retention.hours=8760\nlog.retention.hours=168\n', ...stronger })
+      expect(warnings).toEqual([])
+    },
+  )
 
   test("only gets a warning where a script has appended to Kafka's sample", () => {
     const sample = 'log.retention.hours=168\noffsets.topic.replication.factor=1\nnum.partitions=1\n'
