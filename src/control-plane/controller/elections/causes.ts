@@ -1,4 +1,4 @@
-import type { MetadataRecord } from '../../metadata/index.ts'
+import type { BrokerImage, MetadataRecord } from '../../metadata/index.ts'
 
 /**
  * The reasons for a change of a partition's leader. They are the values of `cause` in the log and in the metrics, and
@@ -32,3 +32,11 @@ export type LeaderChangeCause = (typeof leaderChangeCauses)[number]
 
 /** One cause for all records of a decision, or one for each record. */
 export type DecisionCause = LeaderChangeCause | ReadonlyMap<MetadataRecord, LeaderChangeCause>
+
+/** A stopping broker keeps the partitions that nobody else can lead, and may exit before it is fenced. That is no failure. */
+export function causeOfFence(
+  run: BrokerImage | undefined,
+  seen: 'broker-crashed' | 'broker-silent',
+): LeaderChangeCause {
+  return run?.inControlledShutdown ? 'broker-stopped' : seen
+}

@@ -17,6 +17,7 @@ import {
   ControllerActivation,
   type ControllerAnswer,
   type ControllerSettings,
+  causeOfFence,
   electMissingLeaders,
   fenceBroker,
   type LeaderChangeCause,
@@ -291,9 +292,10 @@ export class ZooKeeperController implements ControllerChannel {
     )
     // The last one fenced stays in the ISR. Restarted brokers go first, since they may have lost unsynced records.
     dead.sort((a, b) => Number(this.#live.has(b.brokerId)) - Number(this.#live.has(a.brokerId)))
-    for (const { brokerId } of dead) {
+    for (const run of dead) {
+      const { brokerId } = run
       this.#logger.info({ brokerId }, 'broker znode gone, fencing it')
-      const cause = this.#hasCrashed(brokerId) ? 'broker-crashed' : 'broker-silent'
+      const cause = causeOfFence(run, this.#hasCrashed(brokerId) ? 'broker-crashed' : 'broker-silent')
       this.#decide((head) => fenceBroker(head, brokerId, this.#options.controller), cause)
     }
   }

@@ -1,7 +1,7 @@
 /** Each fault is logged with its own cause, in both coordination modes. In virtual time. */
 import { describe, expect, test } from 'vitest'
 import type { BrokerId } from '../../../../src/foundation/base/index.ts'
-import { dataPort, ProbedCluster } from '../../simulator/cluster/probed-cluster.ts'
+import { dataPort, ProbedCluster, voterIds } from '../../simulator/cluster/probed-cluster.ts'
 import { ensembleHost } from '../../simulator/cluster/zookeeper.ts'
 
 const limit = { timeoutMs: 5000 }
@@ -67,6 +67,14 @@ describe.each([
     expect(causesOfLoss(cluster, victim)).toEqual([cause])
   })
 
+  test('a stop of all nodes at once is neither a crash nor silence', async () => {
+    // With this seed, the last leader exits before its fence.
+    const cluster = await ProbedCluster.start({ usesZooKeeper, seed: usesZooKeeper ? 31 : 2 })
+    await cluster.stop(...voterIds)
+    const lines = cluster.lines.filter(({ message }) => message.includes('partition leaders'))
+    expect(new Set(lines.map(({ fields }) => fields.cause))).toEqual(new Set(['broker-stopped']))
+  })
+
   test('a controller that is cut off says why it steps down', async () => {
     const cluster = await start()
     const victim = cluster.controller
@@ -95,6 +103,13 @@ describe.each([
       { cause: 'preferred-election', count: 1, partitions: ['orders-0: 3 -> 2'] },
     ])
   })
+})
+
+test('in ZooKeeper mode, the last node to stop has not crashed when it starts again', async () => {
+  const cluster = await ProbedCluster.start({ usesZooKeeper: true, hasProbe: false })
+  for (const id of voterIds) await cluster.stop(id)
+  await cluster.restart(3)
+  expect(causesOfLoss(cluster, 3)).toEqual(['broker-stopped'])
 })
 
 test('a controller with a stalled disk says why it resigns', async () => {

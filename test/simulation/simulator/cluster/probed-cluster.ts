@@ -111,9 +111,9 @@ export class ProbedCluster {
     this.simulation.network.partition([`n${one}`], [`n${other}`])
   }
 
-  async stop(id: number): Promise<void> {
-    await this.simulation.run(this.#nodes.get(id)!.node.stop())
-    this.host(id).crash()
+  async stop(...ids: number[]): Promise<void> {
+    await this.simulation.run(Promise.all(ids.map((id) => this.#nodes.get(id)!.node.stop())))
+    for (const id of ids) this.host(id).crash()
   }
 
   /** Resolves when the node serves. */
