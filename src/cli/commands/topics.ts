@@ -166,7 +166,9 @@ export async function remove(names: readonly string[], options: DeleteOptions): 
 async function refuseInternalTopics(cluster: Cluster, names: readonly string[]): Promise<void> {
   const { isInternalTopic } = await import('../../foundation/config/index.ts')
   const internal = names.find(isInternalTopic)
-  if (internal === undefined || new Set(await matchingTopics(cluster, ['*'])).isSubsetOf(new Set(names))) return
+  if (internal === undefined) return
+  const named = new Set(names)
+  if ((await cluster.allTopics()).every(({ name, isInternal }) => isInternal || named.has(name))) return
   throw new UsageError(
     `${internal} holds the state of all groups or transactions, so it cannot be deleted while other topics stay. Delete the groups instead`,
   )
