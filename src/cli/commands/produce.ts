@@ -254,7 +254,7 @@ class LineProducer {
     if (byKey === partition) return
     this.#hasMisplacedKey = true
     note(
-      `Warning: ${location} goes to its partition ${partition}, but Kafka's default partitioner sends its key to partition ${byKey}. If producers will write these keys to this topic, use --partition-by-key`,
+      `Warning: ${location} goes to its partition ${partition}, but Java's producer and kafkajs send its key to partition ${byKey}. If one of those will write these keys to this topic, use --partition-by-key`,
     )
   }
 
