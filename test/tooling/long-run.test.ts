@@ -110,3 +110,21 @@ test('the jobs of a check have a fixed seed, and add up to one result', async ()
     ['b', 1],
   ])
 })
+
+test('a step does not run beside one that it avoids', async () => {
+  await using folder = await temporaryFolder()
+  const { run } = runsIn(folder.path)
+  const step = (name: string, script: string, avoids?: RegExp): Step => ({
+    name,
+    avoids,
+    command: () => ['sh', '-c', `cd '${folder.path}'; ${script}`],
+    replay: () => '',
+  })
+  // The first step ends only after the last, which can so begin only if the second is passed over.
+  const required = [
+    step('deploy', 'until [ -e other ]; do sleep 0.01; done; touch deployed'),
+    step('faults', 'test -e deployed', /deploy/),
+    step('other', 'touch other'),
+  ]
+  expect(await run([], [], { required, jobs: 2 })).toEqual({ failed: 0, left: 0 })
+})

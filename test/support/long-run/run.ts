@@ -13,6 +13,8 @@ export const maxStepMs = 60 * 60_000
 
 export interface Step {
   readonly name: string
+  /** The names of the steps that must not run at the same time, because they would leave this one too little processor time. */
+  readonly avoids?: RegExp | undefined
   /** The program and its arguments. The step may use the seeds from `seed` on, at most one for each millisecond that it runs. */
   command(seed: number): readonly string[]
   /** The command line that repeats a failure. */
@@ -74,14 +76,26 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
   const endMs = performance.now() + options.budgetMs
   mkdirSync(directory, { recursive: true })
 
+  const running = new Map<Step, Promise<boolean>>()
+  const avoids = (step: Step, other: Step) => step.avoids?.test(other.name) === true
+  const mayBegin = (step: Step) => running.keys().every((other) => !avoids(step, other) && !avoids(other, step))
+
   async function work(): Promise<void> {
-    for (let step = queue.shift(); step !== undefined; step = queue.shift()) {
+    while (queue.length > 0) {
+      const index = queue.findIndex(mayBegin)
+      if (index < 0) {
+        await Promise.race(running.values())
+        continue
+      }
+      const step = queue.splice(index, 1)[0]!
       if (performance.now() >= endMs || signal.aborted) return
       // The clock gives seeds that no earlier run had, on any machine.
       const seed = options.seed ?? (hasFailed(step) ? results[step.name]!.seed : Date.now())
       const outputPath = join(directory, `${step.name.replace(/\W+/g, '-')}-${seed}.log`)
       const [startMs, before] = [performance.now(), options.sources()]
-      const hasPassed = await execute(step.command(seed), outputPath, signal)
+      const run = execute(step.command(seed), outputPath, signal).finally(() => running.delete(step))
+      running.set(step, run)
+      const hasPassed = await run
       if (signal.aborted) return
       const seconds = Math.round((performance.now() - startMs) / 1000)
       const result = { sources: options.sources() === before ? before : null, seed, seconds }

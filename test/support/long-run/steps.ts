@@ -132,6 +132,7 @@ function testStep(name: string, args: readonly string[]): Step {
   const withSeed = (seed: number) => ['ROOKERY_REQUIRE_PEERS=1', `ROOKERY_FIRST_SEED=${seed}`, ...args]
   return {
     name,
+    avoids: name.includes('/client-faults.') ? /^test\/system\/deploy/ : undefined,
     command: (seed) => [process.execPath, 'scripts/test.ts', '--maxWorkers=1', ...withSeed(seed)],
     replay: (seed) => `npm test -- ${withSeed(seed).join(' ')}`,
   }

@@ -132,7 +132,9 @@ test.for(kinds)(
   },
 )
 
-test('the connection of a member takes the documented bytes, up to 8 MiB for all members', async () => {
+test('the connection of a member takes the documented bytes, up to 8 MiB for all members', {
+  timeout: 600_000,
+}, async () => {
   const growthWith = async (graceMs: number) => {
     await using folder = await temporaryFolder()
     const settings = { ...fewPartitions, 'group.disconnected.member.grace.ms': graceMs }
@@ -144,8 +146,14 @@ test('the connection of a member takes the documented bytes, up to 8 MiB for all
     const [first, few] = [await liveBytesAfter(range(500)), await liveBytesAfter(range(4000, 500))]
     return { few: few - first, many: (await liveBytesAfter(range(15_000, 4500))) - first }
   }
-  const [watched, plain] = [await growthWith(2000), await growthWith(-1)]
+  // One measurement varies by a tenth, and by more now and then.
+  const extras: { few: number; many: number }[] = []
+  for (const _ of range(5)) {
+    const [watched, plain] = [await growthWith(2000), await growthWith(-1)]
+    extras.push({ few: watched.few - plain.few, many: watched.many - plain.many })
+  }
+  const medianOf = (size: 'few' | 'many') => extras.map((extra) => extra[size]).sort((a, b) => a - b)[2]!
   const documented = documentedIn('internals/bounds.md', 'Connection of a member')
-  expect(Math.abs((watched.few - plain.few) / 4000 / documented - 1)).toBeLessThan(0.2)
-  expect(watched.many - plain.many).toBeLessThan(1.2 * 8 * 2 ** 20)
+  expect(Math.abs(medianOf('few') / 4000 / documented - 1)).toBeLessThan(0.2)
+  expect(medianOf('many')).toBeLessThan(1.2 * 8 * 2 ** 20)
 })
