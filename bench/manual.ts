@@ -5,7 +5,7 @@ import { readAttempts } from './failover/attempts.ts'
 import { chartOf } from './failover/chart.ts'
 import { systems } from './failover/plan.ts'
 import { reportOf } from './failover/report.ts'
-import { publishedJobTables, serviceHeadline } from './jobs/tables.ts'
+import { publishedJobTables } from './jobs/tables.ts'
 import { markdownTable, reportText } from './report/print.ts'
 import { type Row, readRows, releaseText, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
@@ -23,7 +23,6 @@ const rates = stored('throughput')
 export const benchParts = {
   failover: failoverTable(),
   headline: headlineTable(rates),
-  service: serviceHeadline(stored('jobs')),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
   jobs: publishedJobTables(stored('jobs').filter(({ system }) => !system.startsWith('Rookery before'))),

@@ -1,6 +1,6 @@
 import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
-import { mediansOf, originText, type Row, releaseText } from '../report/rows.ts'
+import { mediansOf, originText, type Row } from '../report/rows.ts'
 import { publishable } from '../report/table.ts'
 import { caseName, kindOf, loads } from './cases.ts'
 import { outageKind } from './outage.ts'
@@ -44,21 +44,6 @@ function tablesWithOrigin(rows: readonly Row[]): string {
   const runCount = Math.min(...rows.map(({ samples }) => samples.length))
   const origin = `Medians of at least ${runCount} runs. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
-}
-
-/** README's table: the stream of a service on three nodes, beside the same work on NATS. */
-export function serviceHeadline(stored: readonly Row[]): string {
-  const measured = loads.filter(({ ids, pauseMs }) => ids === undefined && pauseMs === undefined).toReversed()
-  const cases = measured.map((load) => caseName(false, 3, load))
-  const rows = publishable(
-    stored.filter((row) => cases.includes(row.case) && /^(Rookery|NATS).*, 12 /.test(row.system)),
-  )
-  const body = [...Map.groupBy(rows, ({ system }) => system)].map(([system, own]) => [
-    system.replace(/ [\d.]+ JetStream/, ''),
-    ...cases.map((name) => cellOf(own.find((row) => row.case === name))),
-  ])
-  const table = markdownTable({ head: ['Messages of 200 B', ...measured.map(({ name }) => name)], body })
-  return `${table}\n\nThese are medians for ${releaseText(rows)}. A system that syncs waits for the disk.`
 }
 
 function cellOf(row: Row | undefined): string {
