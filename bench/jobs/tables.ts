@@ -2,7 +2,7 @@ import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row } from '../report/rows.ts'
 import { publishable } from '../report/table.ts'
-import { caseName, kindOf, loads } from './cases.ts'
+import { kindOf } from './cases.ts'
 import { outageKind } from './outage.ts'
 
 export function jobTables(rows: readonly Row[]): Table[] {
