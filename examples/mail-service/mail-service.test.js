@@ -63,13 +63,11 @@ test('a failed mail is listed, and is sent after a retry', async () => {
 test('an urgent mail passes a newsletter', async () => {
   const sent = []
   const mailServer = Promise.withResolvers()
-  const { broker, call } = await setUp((mail) => sent.push(mail.to) && mailServer.promise)
+  const { call } = await setUp((mail) => sent.push(mail.to) && (mail.to === 'anna' ? 'sent' : mailServer.promise))
   await call('/newsletters/may', { subject: 'News', readers: Array.from({ length: 300 }, (_, n) => `reader${n}`) })
   await expect.poll(() => sent.length, patiently).toBe(2)
-  const receipt = call('/mails/7', reset)
-  await broker.waitForRecords('mails.urgent', 1, { isolationLevel: 'read_committed', timeoutMs: patiently.timeout })
-  mailServer.resolve('sent')
 
-  expect(await receipt).toBe('sent')
-  expect(sent.indexOf('anna')).toBeLessThan(6)
+  expect(await call('/mails/7', reset)).toBe('sent')
+  expect(sent.indexOf('anna')).toBe(2)
+  mailServer.resolve('sent')
 })

@@ -5,7 +5,7 @@ export async function startReminders(brokers, sendMail) {
   const target = { bootstrapServers: brokers, topic: 'reminders' }
   const queue = await openQueue(target)
   const onError = (error) => console.warn(`Reminders: ${error.message}`)
-  const worker = await work({ ...target, group: 'reminders', onError }, (job) => sendMail(job.json()))
+  const worker = await work({ ...target, onError }, (job) => sendMail(job.json()))
   return {
     // With the invoice's id, an order that is processed twice replaces its reminder.
     schedule: (id, invoice) => queue.add(invoice, { id, delay: '1d' }),

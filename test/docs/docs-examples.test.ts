@@ -53,7 +53,7 @@ test.for(firstJobPrograms)('%s runs its job, also after a restart', async ([name
     const program = startProgram(process.execPath, [path])
     try {
       await program.until(({ stdout }) => stdout !== '', 'the job runs')
-      expect(await own.waitForQueue('mailers', 'emails', { timeoutMs: 60_000 })).toMatchObject({ done })
+      expect(await own.waitForQueue('emails', 'emails', { timeoutMs: 60_000 })).toMatchObject({ done })
       expect(program.stdout).toBe(`${line}\n`)
     } finally {
       program.kill('SIGINT')
@@ -110,8 +110,8 @@ test('the guide lists and retries failed jobs from code', async () => {
   await using own = await startBroker({ topics: ['emails'] })
   const path = join(folder.path, 'listed.mjs')
   const opening = readmeExample('file=worker.mjs', own.bootstrapServers).split('await work(')[0]
-  const failing = `const worker = await work({ ...emails, group: 'mailers', onError() {} }, (job) => job.reject('Mailbox is full'))
-    while (!(await queue.counts('mailers')).failed);
+  const failing = `const worker = await work({ ...emails, onError() {} }, (job) => job.reject('Mailbox is full'))
+    while (!(await queue.counts()).failed);
     await worker.stop()`
   const ending = 'console.log(retried, failures, next); await queue.close()'
   await writeFile(path, [opening, failing, readmeExample('listed-jobs', ''), ending].join('\n'))

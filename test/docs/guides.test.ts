@@ -78,8 +78,8 @@ test('queues: a job is produced and taken, and its group has a dead-letter topic
   await runTwice('queue-job', broker)
   await run('queue-dead-letters', broker)
   expect(await runTwice('queue-by-hand', broker)).toContain('{"to":"anna"}')
-  expect(await runTwice('queue-commands', broker)).toMatch(/^mailers +emails +0 +2 +0 +2 +0$[\s\S]*"ben"/m)
-  expect(await broker.queue('mailers', 'emails')).toMatchObject({ lag: 2 })
+  expect(await runTwice('queue-commands', broker)).toMatch(/^emails +emails +0 +2 +0 +2 +0$[\s\S]*"ben"/m)
+  expect(await broker.queue('emails', 'emails')).toMatchObject({ lag: 2 })
 })
 
 test('schemas: a record is written with a schema, and the schema gets a second version', async () => {

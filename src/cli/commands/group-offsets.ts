@@ -2,14 +2,17 @@ import {
   applyReset,
   type Cluster,
   checkResetEnds,
+  describeMembership,
   type Froms,
+  isShareGroup,
   type OffsetReset,
   parseResetTarget,
   planCopy,
   planReset,
   shiftedReset,
 } from '../../client/engine/index.ts'
-import { counted, isTimeInSeconds } from '../../foundation/base/index.ts'
+import { requireRenamable } from '../../client/jobs/index.ts'
+import { counted, isTimeInSeconds, suggested } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
 import { note, show, table } from '../terminal/output.ts'
@@ -69,7 +72,15 @@ export async function copyOffsets(source: string, target: string, options: CopyO
     const missing = options.topic?.find((name) => !copies.some(({ topic }) => topic === name))
     if (missing !== undefined) throw new UsageError(`Group ${source} has no committed offsets in topic ${missing}`)
     if (copies.length === 0) throw new UsageError(`Group ${source} has no committed offsets`)
-    await showAndCommit(cluster, target, copies, options)
+    // A consumer group that exists already takes the offsets as commits.
+    const { type, state } = await describeMembership(cluster, target)
+    const asShareGroup = (type === 'share' || state === 'Dead') && (await isShareGroup(cluster, source))
+    if (asShareGroup) await requireRenamable(cluster, source, [...new Set(copies.map(({ topic }) => topic))])
+    await showAndCommit(cluster, target, copies, { ...options, asShareGroup })
+    if (asShareGroup && options.execute)
+      note(
+        `The pause, the limits and the failed jobs stay with the old group. It keeps the topics' records on disk until you run \`${suggested`rookery groups delete ${source}`}\``,
+      )
   })
 }
 
@@ -77,10 +88,10 @@ async function showAndCommit(
   cluster: Cluster,
   groupId: string,
   offsets: readonly OffsetReset[],
-  options: CopyOptions & Pick<ResetOptions, 'shiftBy'>,
+  options: CopyOptions & Pick<ResetOptions, 'shiftBy'> & { readonly asShareGroup?: boolean },
 ): Promise<void> {
   const executed = options.execute === true
-  if (executed) await applyReset(cluster, groupId, offsets, { isShift: options.shiftBy !== undefined })
+  if (executed) await applyReset(cluster, groupId, offsets, { ...options, isShift: options.shiftBy !== undefined })
   await show(options, { groupId, executed, offsets }, () =>
     table(
       [

@@ -82,7 +82,7 @@ export async function remove(ids: readonly string[], options: DeleteOptions): Pr
   const question = `Delete ${counted(ids.length, 'group')} with all offsets (${ids.join(', ')})?`
   if (options.yes !== true && !(await confirmed(question))) return
   await withCluster(options, async (cluster) => {
-    const queues = (await listGroups(cluster)).filter(({ groupId, type }) => type === 'share' && ids.includes(groupId))
+    const queues = (await listGroups(cluster, { type: 'share' })).filter(({ groupId }) => ids.includes(groupId))
     const deleted: { readonly groupId: string; readonly error?: string }[] = []
     for (const groupId of ids) {
       try {
@@ -99,7 +99,7 @@ export async function remove(ids: readonly string[], options: DeleteOptions): Pr
     await show(options, deleted, () => done.map(({ groupId }) => `Group ${printable(groupId)} deleted\n`).join(''))
     if (queues.some((queue) => done.some(({ groupId }) => groupId === queue.groupId)))
       note(
-        "A share group's topics keep their jobs, also the finished ones, so its next worker must pass from. To end only the jobs that wait, use `rookery queues clear`",
+        "A share group's topics keep their jobs, also the finished ones, so its next worker must pass from. Unique jobs that it then skips keep their ids held. To end the jobs that wait and free their ids, use `rookery queues clear`",
       )
   })
 }

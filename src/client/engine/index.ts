@@ -116,9 +116,9 @@ export { moveToFolders, notInFolders, type ReplicaFolder } from './admin/replica
 export { copiedBytes, type ReplicaSizes, replicaSizes, sizesForListing, totalBytes } from './admin/replica-sizes.ts'
 export { describeRescue, findRescueWarnings } from './admin/rescue.ts'
 export { findRetentionHolders } from './admin/retention-holders.ts'
-export { shareGroupsOf } from './admin/share-groups-of.ts'
 export { alterShareOffsets, fetchShareOffsets, type ShareOffset } from './admin/share-offsets.ts'
 export { describeTiering, type TieringDescription } from './admin/tiering.ts'
+export { groupsOfTopic, rememberedGroupsOf, shareGroupsOf } from './admin/topic-groups.ts'
 export { readersOf } from './admin/topic-readers.ts'
 export {
   createPartitions,

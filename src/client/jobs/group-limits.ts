@@ -4,7 +4,15 @@ import { groupLimitKeys } from '../../foundation/jobs/index.ts'
 import { pause, within } from '../../foundation/platform/index.ts'
 import { apis, resourceTypes } from '../../foundation/protocol/index.ts'
 import type { BrokerConnection, Cluster } from '../engine/index.ts'
-import { alterConfigs, fetchShareOffsets } from '../engine/index.ts'
+import {
+  alterConfigs,
+  describeMembership,
+  fetchShareOffsets,
+  groupSettingsOf,
+  isPermissionFault,
+  rememberedGroupsOf,
+  shareGroupsOf,
+} from '../engine/index.ts'
 import { hasJobIds } from './job-ids-level.ts'
 
 /** Each applies to one partition. Null is no limit. */
@@ -57,6 +65,22 @@ export async function setGroupLimits(cluster: Cluster, groupId: string, topic: s
     values.set(groupLimitKeys.partitions, count > 1 ? `${count}` : null)
   } else if (values.size === 2) values.set(groupLimitKeys.partitions, null)
   await changeSettings(cluster, groupId, values)
+}
+
+/** Another group of the topic that has limits and no worker, as after a rename. Only those that this user may see count. */
+export async function findIdleLimitedGroup(cluster: Cluster, topic: string, ownGroupId: string) {
+  const groupIds = new Set([...(await shareGroupsOf(cluster, topic)), ...(await rememberedGroupsOf(cluster, topic))])
+  groupIds.delete(ownGroupId)
+  for (const groupId of groupIds) {
+    try {
+      const { rate, running } = groupLimitsOf(await groupSettingsOf(cluster, groupId)).limits
+      if ((rate ?? running) !== null && (await describeMembership(cluster, groupId)).members.length === 0)
+        return groupId
+    } catch (error) {
+      if (!isPermissionFault(error)) throw error
+    }
+  }
+  return undefined
 }
 
 /** From fresh metadata. A topic that is gone has none. */

@@ -13,14 +13,13 @@ import {
   earliest,
   type FetchedRecord,
   fetchShareOffsets,
+  groupsOfTopic,
   lagProblemsOf,
   latest,
-  listAllGroups,
-  listGroupLags,
   listOffsets,
   seesAllGroups,
 } from '../engine/index.ts'
-import { anyDeletionMarksOf } from './deleted-groups.ts'
+import { deletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
 import { releaseJob, type TermsJob, termsJobOf } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
@@ -57,13 +56,12 @@ export async function clearJobs(
 
 /** Throws `UsageError` if another group reads the topic, or may do so. Holds and delayed jobs belong to the topic. */
 export async function requireSoleReader(cluster: Cluster, { groupId, topic }: ClearedQueue): Promise<ClearedQueue> {
-  const groups = await listGroupLags(cluster, listAllGroups)
+  const readers = await groupsOfTopic(cluster, topic)
   const [problem] = (await seesAllGroups(cluster))
-    ? lagProblemsOf(groups)
+    ? lagProblemsOf(readers)
     : ['This user lacks DESCRIBE on the cluster, which `rookery acls add` grants']
   if (problem !== undefined)
     throw new UsageError(`${topic} is not cleared, because another group may read it. ${problem}`)
-  const readers = groups.filter(({ topics }) => topics.includes(topic))
   const ownId = groupId ?? readers.find(({ type }) => type === 'share')?.groupId ?? null
   const others = readers.filter((each) => each.groupId !== ownId).map((each) => each.groupId)
   if (others.length === 0) return { groupId: readers.length === 0 ? null : ownId, topic }
@@ -171,7 +169,7 @@ class Clearing {
   async #clearUnread(partition: TopicPartition, bounds: Bounds): Promise<void> {
     const startOffset = (await listOffsets(this.#cluster, [partition], earliest)).get(partitionName(partition))!
     // The jobs that a deleted group has finished keep their ids.
-    const marks = await anyDeletionMarksOf(this.#cluster, partition.topic, this.#queue.groupId)
+    const marks = await deletionMarksOf(this.#cluster, partition.topic, this.#queue.groupId ?? partition.topic)
     const finished = marks.flatMap((each) => (each.partition === partition.partition ? each.startOffset : []))
     const openOffset = Math.min(Math.max(startOffset, ...finished), bounds.endOffset)
     if (openOffset > startOffset) await deleteRecords(this.#cluster, [{ ...partition, beforeOffset: openOffset }])

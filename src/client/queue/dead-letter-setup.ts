@@ -23,8 +23,8 @@ import {
 } from '../engine/index.ts'
 import { DeadLetterWriter } from './dead-letter-writer.ts'
 import { QueueError } from './errors.ts'
+import type { WorkerOptions } from './options.ts'
 import { requireOperation, withGrants } from './permissions.ts'
-import type { WorkOptions } from './types.ts'
 
 const copyKey = 'errors.deadletterqueue.copy.record.enable'
 const enableKey = 'errors.deadletterqueue.group.enable'
@@ -36,7 +36,10 @@ const letterRetentionMs = 180 * 86_400_000
 const doWithout = 'Or pass deadLetters: false, and failed jobs are not kept'
 
 /** Undefined if the worker writes no letters. Writes only the settings that differ. */
-export async function setUpDeadLetters(cluster: Cluster, options: WorkOptions): Promise<DeadLetterWriter | undefined> {
+export async function setUpDeadLetters(
+  cluster: Cluster,
+  options: WorkerOptions,
+): Promise<DeadLetterWriter | undefined> {
   const { group, deadLetters } = options
   if (deadLetters === false) return undefined
   const resource = { kind: 'group', name: group } as const

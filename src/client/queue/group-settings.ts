@@ -11,6 +11,7 @@ import {
   isPermissionFault,
   RequestRefusedError,
 } from '../engine/index.ts'
+import { groupLimitsOf } from '../jobs/index.ts'
 import { QueueError } from './errors.ts'
 
 const maxAgeMs = 5000
@@ -45,6 +46,12 @@ export class GroupSettings {
   /** True if it is unknown, as by default. */
   get allowsRenewals(): boolean {
     return this.#values.get('share.renew.acknowledge.enable')?.toLowerCase() !== 'false'
+  }
+
+  /** False if it is unknown. */
+  get lacksLimits(): boolean {
+    const { rate, running } = groupLimitsOf(this.#values).limits
+    return this.#values.size > 0 && (rate ?? running) === null
   }
 
   /** Reads the settings now. Throws if they cannot be read in time, because a worker must not start on guesses. */

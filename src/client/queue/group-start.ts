@@ -5,7 +5,7 @@
  * `share.auto.offset.reset=earliest`. But a topic keeps its finished jobs too, and that setting must not run them again:
  *
  * - The group "mailers" is renamed. The new group would send a week of mails again, so its worker refuses to guess.
- * - The group is deleted. The broker remembers how far it had got, so its next worker refuses too.
+ * - The group is deleted. The broker remembers how far it had got, so the next worker refuses too, whatever its group.
  * - The group is deleted while a worker is cut off. That worker finds its last job still in the topic, and moves the group to the end.
  *
  * The option `from` counts for one start. So its value is in the setting only until the group has begun in its new topics.
@@ -21,19 +21,20 @@ import {
   earliest,
   type FetchedRecord,
   fetchCommitted,
+  fetchCommittedOfMany,
   fetchShareOffsets,
+  groupsOfTopic,
   isPermissionFault,
   latest,
-  listAllGroups,
   listOffsets,
   RequestRefusedError,
   type ShareOffset,
 } from '../engine/index.ts'
-import { deletionMarksOf, readRanges } from '../jobs/index.ts'
+import { deletionMarksOf, rangesOf, readRanges } from '../jobs/index.ts'
 import { QueueError } from './errors.ts'
 import { type GroupSettings, offsetResetKey } from './group-settings.ts'
+import type { WorkerOptions } from './options.ts'
 import { withGrants } from './permissions.ts'
-import type { WorkOptions } from './types.ts'
 
 const maxNoteMs = 1000
 const minRestoreCheckMs = 20
@@ -43,7 +44,7 @@ export class GroupStart {
   /** The group begins at the oldest job of a topic that is new to it. */
   isEarliest = false
   readonly #cluster: Cluster
-  readonly #options: WorkOptions
+  readonly #options: WorkerOptions
   readonly #topics: readonly string[]
   readonly #settings: GroupSettings
   /** By topic: the last record that the group is known to have had. */
@@ -53,29 +54,39 @@ export class GroupStart {
   /** The setting before `from` replaced it. Undefined unless it is still to be restored. */
   #replaced: Pick<ConfigEntry, 'value' | 'source'> | undefined
 
-  constructor(cluster: Cluster, options: WorkOptions, topics: readonly string[], settings: GroupSettings) {
+  constructor(cluster: Cluster, options: WorkerOptions, topics: readonly string[], settings: GroupSettings) {
     this.#cluster = cluster
     this.#options = options
     this.#topics = topics
     this.#settings = settings
   }
 
-  /** Throws if a worker without `from` would run the jobs that another group has finished, or this one before its deletion. It changes nothing. */
+  /** Throws if a worker without `from` would run the jobs that another group, or a deleted one, has finished. It changes nothing. */
   async check(): Promise<void> {
     const { group, from } = this.#options
     if (from !== undefined || this.#wanted !== 'earliest') return
     for (const topic of this.#topics) this.#topicIds.set(topic, (await this.#cluster.topic(topic)).topicId)
     const offsets = await offsetsOf(this.#cluster, group)
     await this.#noteLastRecords(offsets)
-    const [deleted] = await deletionMarksOf(this.#cluster, [group], this.#unreadIn(offsets))
-    if (deleted !== undefined)
-      throw fromRequired(`Group ${group} was deleted, and ${deleted.topic} still has records that it had finished`)
-    const unchosen = this.#unreadIn(offsets).filter((topic) => !this.#isStartChosenFor(topic, offsets))
-    const finished = await findFinished(this.#cluster, group, await this.#partitionsOf(unchosen))
-    if (finished === undefined) return
-    throw fromRequired(
-      `Group ${group} is new to ${finished.topic}, which still has records that group ${finished.groupId} has finished`,
-    )
+    for (const topic of this.#unreadIn(offsets)) {
+      const ranges = (await rangesOf(this.#cluster, topic)).filter((each) => each.nextOffset < each.endOffset)
+      if (ranges.length === 0) continue
+      const isChosen = this.#isStartChosenFor(topic, offsets)
+      // A group that is deleted between the two questions is found by the second.
+      const other = isChosen ? undefined : await findFinished(this.#cluster, group, ranges)
+      const marks = await deletionMarksOf(this.#cluster, topic, group)
+      // Deleting a group leaves its settings, so they show no choice of an operator.
+      const deleted = marks.find(({ groupId }) => groupId === group || !isChosen)
+      if (deleted !== undefined)
+        throw fromRequired(`Group ${deleted.groupId} was deleted, and ${topic} still has records that it had finished`)
+      if (other === undefined) continue
+      const copy = suggested`rookery groups copy-offsets ${other.groupId} ${group} --execute`
+      const rename = `If that is the same queue, pass group: '${other.groupId}', or stop its workers and run \`${copy}\`. `
+      throw fromRequired(
+        `Group ${group} is new to ${topic}, which still has records that group ${other.groupId} has finished`,
+        other.type === 'share' ? rename : '',
+      )
+    }
   }
 
   /** Gives the group its setting. Call it before the worker joins. */
@@ -176,7 +187,7 @@ export class GroupStart {
   }
 
   /** Undefined if an operator has chosen another start. */
-  get #wanted(): WorkOptions['from'] {
+  get #wanted(): WorkerOptions['from'] {
     return this.#options.from ?? this.#usual
   }
 
@@ -243,10 +254,10 @@ function usualStartOf(setting: Pick<ConfigEntry, 'value' | 'source'> | undefined
   return source === 'default' || value === 'earliest' ? 'earliest' : undefined
 }
 
-function fromRequired(cause: string): QueueError {
+function fromRequired(cause: string, advice = ''): QueueError {
   const choice =
     "Pass from: 'earliest' to run all of them, or from: 'latest' to run only the jobs that are added from now on"
-  return new QueueError('FROM_REQUIRED', `${cause}. ${choice}`)
+  return new QueueError('FROM_REQUIRED', `${cause}. ${advice}${choice}`)
 }
 
 /** False if the record's topic was emptied or created again, so that all its jobs are new. */
@@ -264,30 +275,27 @@ async function isOfPresentLog(cluster: Cluster, record: FetchedRecord): Promise<
   return isSame
 }
 
-/** Another group that has finished a record which one of `partitions` still has. */
-async function findFinished(cluster: Cluster, ownGroupId: string, partitions: readonly TopicPartition[]) {
-  if (partitions.length === 0) return undefined
-  const firsts = await listOffsets(cluster, partitions, earliest)
-  const ends = await listOffsets(cluster, partitions, latest)
-  const filled = new Set([...firsts].filter(([name, first]) => first < (ends.get(name) ?? 0)).map(([name]) => name))
-  if (filled.size === 0) return undefined
-  for (const { groupId, type } of await listAllGroups(cluster)) {
-    if (groupId === ownGroupId) continue
-    for (const { topic, partition, startOffset, lag } of await progressOf(cluster, groupId, type === 'share')) {
-      const name = partitionName(topic, partition)
-      if (!filled.has(name) || startOffset === null) continue
+/** Another group that has finished a record in `ranges`, which are of one topic. */
+async function findFinished(cluster: Cluster, ownGroupId: string, ranges: Awaited<ReturnType<typeof rangesOf>>) {
+  const byName = new Map(ranges.map((range) => [partitionName(range), range]))
+  const groups = (await groupsOfTopic(cluster, ranges[0]!.topic)).filter(({ groupId }) => groupId !== ownGroupId)
+  const consumerIds = groups.flatMap(({ groupId, type }) => (type === 'share' ? [] : groupId))
+  const fetched = await fetchCommittedOfMany(cluster, consumerIds, { requireStable: false })
+  const commitsOf = async (groupId: string) =>
+    (fetched.get(groupId) ?? (await fetchCommitted(cluster, groupId, false).catch(unlessHidden))).map((each) => ({
+      ...each,
+      startOffset: each.committedOffset,
+      lag: null,
+    }))
+  for (const group of groups) {
+    for (const each of await (group.type === 'share' ? offsetsOf(cluster, group.groupId) : commitsOf(group.groupId))) {
+      const [range, { startOffset, lag }] = [byName.get(partitionName(each)), each]
+      if (range === undefined || startOffset === null) continue
       // A share group may have finished the records behind one that still runs.
-      const first = firsts.get(name)!
-      if (startOffset > first || (lag !== null && lag < ends.get(name)! - first)) return { groupId, topic }
+      if (startOffset > range.nextOffset || (lag !== null && lag < range.endOffset - range.nextOffset)) return group
     }
   }
   return undefined
-}
-
-async function progressOf(cluster: Cluster, groupId: string, isShareGroup: boolean) {
-  if (isShareGroup) return await offsetsOf(cluster, groupId)
-  const commits = await fetchCommitted(cluster, groupId, false).catch(unlessHidden)
-  return commits.map((each) => ({ ...each, startOffset: each.committedOffset, lag: null }))
 }
 
 function offsetsOf(cluster: Cluster, groupId: string): Promise<readonly ShareOffset[]> {

@@ -23,6 +23,7 @@
  *   job-record.ts          turns the arguments of `add` into a record
  *   job-ids.ts             `get`, `wait`, `cancel` and `forget`
  *   job-lists.ts           `counts`, `list`, `find`, `retry`, `discard`, `clear` and `runNow`
+ *   group-control.ts       `pause`, `resume` and `setLimits`
  *   worker.ts              `work`: starts, runs handlers and stops
  *   group-progress.ts      the lag in the worker's `status`
  *   job.ts                 a delivery as the handler sees it

@@ -53,10 +53,13 @@ const queueNames = [
   'track',
 ] satisfies (keyof TrackedQueueOptions)[]
 
+/** The options of `work`, with the name of the group filled in. */
+export type WorkerOptions = WorkOptions & { readonly group: string }
+
 const maxConcurrency = 100_000
 /** Throws a `QueueError` that names every problem. */
 export function checkOptions(options: WorkOptions, handler: unknown): void {
-  if (!isObject(options)) throw invalid([`work: expected an object with bootstrapServers, topic and group`])
+  if (!isObject(options)) throw invalid([`work: expected an object with bootstrapServers and topic`])
   const { topic, group, concurrency, from, onError, slowdown, jobTimeoutMs, rate, deadLetters, createTopic } = options
   const problems = [
     ...unknownNames(options, optionNames, 'work'),
@@ -65,6 +68,7 @@ export function checkOptions(options: WorkOptions, handler: unknown): void {
     ...check('createTopic', createTopic, [undefined, true, false].includes(createTopic), 'true or false'),
     ...integerProblems('partitions', options.partitions, 1, 2 ** 31 - 1),
     ...groupProblems('group', group),
+    ...(group === undefined && new Set([topic].flat()).size > 1 ? ['A worker with several topics needs a group'] : []),
     ...integerProblems('concurrency', concurrency, 1, maxConcurrency),
     ...check('from', from, [undefined, 'earliest', 'latest'].includes(from), "'earliest' or 'latest'"),
     ...retryProblems(options),
@@ -96,17 +100,18 @@ export function checkQueueOptions(options: QueueOptions & Partial<TrackedQueueOp
   if (problems.length > 0) throw invalid(problems)
 }
 
-export function checkGroup(group: unknown): void {
+export function checkGroup(group: unknown): asserts group is string | undefined {
   const problems = groupProblems('group', group)
   if (problems.length > 0) throw invalid(problems)
 }
 
-export function checkLimits(limits: Limits): void {
+export function checkLimits(limits: unknown): asserts limits is Limits {
   if (!isObject(limits)) throw invalid(check('The limits', limits, false, 'an object with rate or running'))
-  const { rate, running, perPartition } = limits as Limits
+  const { rate, running, perPartition, newGroup } = limits as Limits
   const isRate = rate === undefined || rate === null || (Number.isFinite(rate) && Number(rate) >= minGroupRate)
   const problems = [
-    ...unknownNames(limits, ['rate', 'running', 'perPartition'], 'setLimits'),
+    ...unknownNames(limits, ['rate', 'running', 'perPartition', 'newGroup'], 'setLimits'),
+    ...check('newGroup', newGroup, [undefined, true, false].includes(newGroup), 'true or false'),
     ...check('rate', rate, isRate, `jobs per second, at least ${minGroupRate}, or null to remove the limit`),
     ...integerProblems('running', running ?? undefined, 1, 2 ** 31 - 1),
     ...check('perPartition', perPartition, [undefined, true, false].includes(perPartition), 'true or false'),
@@ -125,7 +130,7 @@ export function checkListOptions(state: unknown, options: ListOptions): void {
   const problems = [
     ...check('The state', state, isState, "'failed', 'waiting', 'running' or 'scheduled'"),
     ...unknownNames(options, ['group', 'limit', 'after'], 'list'),
-    ...(group === undefined ? [] : groupProblems('group', group)),
+    ...groupProblems('group', group),
     ...integerProblems('limit', limit, 1, jobListLimits.jobs),
     ...check('after', after, isCursor, 'the next of an earlier page'),
   ]
@@ -137,17 +142,14 @@ export function checkClearOptions(state: unknown, options: ClearOptions): void {
   const problems = [
     ...check('The state', state, clearedStates.includes(state as ClearedState), "'waiting', 'scheduled' or 'failed'"),
     ...unknownNames(options, ['group'], 'clear'),
-    ...(options.group === undefined ? [] : groupProblems('group', options.group)),
+    ...groupProblems('group', options.group),
   ]
   if (problems.length > 0) throw invalid(problems)
 }
 
 export function checkRetryOptions(options: RetryJobsOptions): void {
   if (!isObject(options)) throw invalid(check('The options of retry', options, false, 'an object such as { forGroup }'))
-  const problems = [
-    ...unknownNames(options, ['forGroup'], 'retry'),
-    ...(options.forGroup === undefined ? [] : groupProblems('forGroup', options.forGroup)),
-  ]
+  const problems = [...unknownNames(options, ['forGroup'], 'retry'), ...groupProblems('forGroup', options.forGroup)]
   if (problems.length > 0) throw invalid(problems)
 }
 
@@ -185,7 +187,7 @@ export function durationProblems(name: string, value: unknown): string[] {
 }
 
 function trackProblems(track: unknown): string[] {
-  if (!isObject(track)) return check('track', track, false, "an object such as { group: 'mailers', for: '24h' }")
+  if (!isObject(track)) return check('track', track, false, "an object such as { for: '24h' }")
   return [
     ...unknownNames(track, ['group', 'for'], 'track'),
     ...groupProblems('track.group', track.group),
@@ -194,7 +196,7 @@ function trackProblems(track: unknown): string[] {
 }
 
 function groupProblems(name: string, group: unknown): string[] {
-  return check(name, group, isName(group) && group.trim() !== '', 'the id of a share group')
+  return check(name, group, group === undefined || (isName(group) && group.trim() !== ''), 'the id of a share group')
 }
 
 export function checkStopTimeout(timeoutMs: unknown): void {

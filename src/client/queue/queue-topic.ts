@@ -23,14 +23,23 @@ export async function ensureQueueTopic(
 }
 
 /**
- * Tells the brokers that these topics are queues, so that they keep jobs which no worker has seen yet. Kafka and 0.14 ignore
- * that, and a queue works without it.
+ * Tells the brokers that these topics are queues, so that they keep jobs which no worker has seen yet. Kafka ignores
+ * that, and a queue works without it. `limitedGroup` has just got limits, of which the workers of other groups are then told.
  */
-export async function markAsQueues(cluster: Cluster, queueTopics: readonly string[]): Promise<void> {
+export async function markAsQueues(
+  cluster: Cluster,
+  queueTopics: readonly string[],
+  limitedGroup: string | null = null,
+): Promise<void> {
   try {
     await cluster.askAny(async (broker) => {
       if (broker.serves(apis.IncrementalAlterConfigs, 1))
-        await broker.call(apis.IncrementalAlterConfigs, { resources: [], validateOnly: false, queueTopics })
+        await broker.call(apis.IncrementalAlterConfigs, {
+          resources: [],
+          validateOnly: false,
+          queueTopics,
+          limitedGroup,
+        })
     })
   } catch (error) {
     if (!(error instanceof RookeryError)) throw error

@@ -3,9 +3,9 @@ import { isObject, UsageError } from '../../foundation/base/index.ts'
 import { scheduleSuffix } from '../../foundation/jobs/index.ts'
 import { type ClientPlatform, createClientPlatform } from '../../foundation/platform/index.ts'
 import { type Cluster, checkNodeVersion, ensureScheduleTopic, Producer, type TopicMetadata } from '../engine/index.ts'
-import { setGroupLimits, setGroupPaused } from '../jobs/index.ts'
 import { connect } from './connect.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
+import { limitGroup, pauseGroup } from './group-control.ts'
 import { JobIds } from './job-ids.ts'
 import { JobLists } from './job-lists.ts'
 import { checkId, type JobRecord, jobRecordOf, withHeaders } from './job-record.ts'
@@ -23,7 +23,7 @@ import {
 } from './options.ts'
 import { ensureQueueTopic, markAsQueues, requirePartitions } from './queue-topic.ts'
 import { ScheduleWatch } from './schedule-watch.ts'
-import type { AddedJob, AddOptions, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
+import type { AddedJob, AddOptions, Limits, Queue, QueueOptions, TrackedQueue, TrackedQueueOptions } from './types.ts'
 
 const sendChannel = tracingChannel('rookery.client.send')
 
@@ -31,7 +31,7 @@ const sendChannel = tracingChannel('rookery.client.send')
 const untracked = { get: () => needsTracking('get'), wait: () => needsTracking('wait') }
 
 function needsTracking(method: string): Promise<never> {
-  const option = "track: { group: 'GROUP', for: '24h' }"
+  const option = "track: { for: '24h' }"
   return Promise.reject(
     invalid([`${method} needs a queue that keeps the states of its jobs. Pass ${option} to openQueue`]),
   )
@@ -62,7 +62,7 @@ async function open(
   { topic, partitions, track: tracking }: QueueOptions & Partial<TrackedQueueOptions>,
 ): Promise<Queue | TrackedQueue> {
   const { clock, random } = cluster.platform
-  const track = tracking && { group: tracking.group, forMs: durationMsOf(tracking.for)! }
+  const track = tracking && { group: tracking.group ?? topic, forMs: durationMsOf(tracking.for)! }
   const ids = new JobIds(cluster, topic)
   const lists = new JobLists(cluster, topic, track?.group)
   const watch = new ScheduleWatch(cluster, topic)
@@ -158,9 +158,9 @@ async function open(
     changes.set(id, ended)
     return changing
   }
-  const setPaused = async (group: string, isPaused: boolean) => {
+  const setPaused = async (group: string | undefined, isPaused: boolean) => {
     checkGroup(group)
-    await call(() => setGroupPaused(cluster, group, isPaused))
+    await call(() => pauseGroup(cluster, topic, group, isPaused))
   }
   /** A subscriber may replace the record, to add a header with its trace. Only its headers are taken. */
   const add = (job: JobRecord, value: unknown, options: AddOptions | undefined): Promise<AddedJob> => {
@@ -195,13 +195,14 @@ async function open(
     forget: (id) => changeById(id, () => ids.forget(id)),
     pause: (group) => setPaused(group, true),
     resume: (group) => setPaused(group, false),
-    async setLimits(group, limits) {
+    async setLimits(first: string | Limits, second?: Limits) {
+      const [group, limits] = second === undefined && isObject(first) ? [undefined, first] : [first, second]
       checkGroup(group)
       checkLimits(limits)
-      await call(() => setGroupLimits(cluster, group, topic, limits))
+      await call(() => limitGroup(cluster, topic, group, limits))
     },
     async counts(group) {
-      if (group !== undefined) checkGroup(group)
+      checkGroup(group)
       return await call(() => lists.counts(group))
     },
     async list(state, options = {}) {
@@ -209,7 +210,7 @@ async function open(
       return await call(() => lists.list(state, options))
     },
     async find(id, group) {
-      if (group !== undefined) checkGroup(group)
+      checkGroup(group)
       return await callById(id, () => lists.find(id, group))
     },
     async retry(jobs, options = {}) {
@@ -226,7 +227,7 @@ async function open(
       return await call(() => lists.clear(state, options.group))
     },
     async runNow(id, group) {
-      if (group !== undefined) checkGroup(group)
+      checkGroup(group)
       return await changeById(id, () => lists.runNow(id, group))
     },
     close,

@@ -11,9 +11,10 @@ export interface QueueOptions extends ConnectOptions {
 }
 
 export interface TrackedQueueOptions extends QueueOptions {
-  /** Keeps the state and the result of each job, as the workers of `group` report them. Needs Rookery. */
+  /** Keeps the state and the result of each job, as the workers report them. Needs Rookery. */
   readonly track: {
-    readonly group: string
+    /** The `group` of those workers. Default: the topic's name. */
+    readonly group?: string | undefined
     /** Milliseconds or a duration such as `'24h'`, from the time at which a job reaches the queue. */
     readonly for: number | string
   }
@@ -30,7 +31,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
    * not run. A job that is due already can be stopped only if it is tracked.
    */
   cancel(id: string): Promise<CancelOutcome>
-  /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
+  /** Counts the topic's jobs as a group sees them. Among several share groups, the default is the tracked one, and then the one with the topic's name. */
   counts(group?: string): Promise<JobCounts>
   /** A page of the jobs in one state. Failed jobs come newest first, and the others by their due time. */
   list(state: ListedJob['state'], options?: ListOptions): Promise<JobPage<Value>>
@@ -52,10 +53,15 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   runNow(id: string, group?: string): Promise<boolean>
   /** Frees the id of a unique job, so that the next job with this id runs. */
   forget(id: string): Promise<void>
-  /** Hands no further job to the workers of a group, from any topic. They finish the jobs that they have. Needs Rookery. */
-  pause(group: string): Promise<void>
-  resume(group: string): Promise<void>
-  /** Limits all workers of a group together. A limit that is left out stays as it is. Needs Rookery. */
+  /**
+   * Hands no further job to the workers of a group, from any topic. They finish the jobs that they have. The default group has
+   * the topic's name. It rejects a group that does not read the topic while another does. Needs Rookery.
+   */
+  pause(group?: string): Promise<void>
+  resume(group?: string): Promise<void>
+  /** Limits all workers of the group with the topic's name together. A limit that is left out stays as it is. Needs Rookery. */
+  setLimits(limits: Limits): Promise<void>
+  /** The same for another group. Its name is checked as by `pause`. */
   setLimits(group: string, limits: Limits): Promise<void>
   /** Waits for the calls that are under way, and closes the connections. */
   close(): Promise<void>
@@ -72,7 +78,7 @@ export interface TrackedQueue<Value = unknown, Result = unknown> extends Queue<V
 }
 
 export interface ListOptions {
-  /** Needed if several share groups read the topic. */
+  /** As for `counts`. */
   readonly group?: string | undefined
   /** The most jobs of a page, up to 1,000. Default: 100. */
   readonly limit?: number | undefined
@@ -86,7 +92,7 @@ export interface RetryJobsOptions {
 }
 
 export interface ClearOptions {
-  /** Needed if several share groups read the topic. */
+  /** As for `counts`. */
   readonly group?: string | undefined
 }
 
@@ -161,6 +167,8 @@ export interface Limits {
   readonly running?: number | null | undefined
   /** The limits apply to each partition. A group that has several needs this, to show that you have allowed for it. */
   readonly perPartition?: boolean | undefined
+  /** Accepts a group that has had no worker yet, although another group reads the topic. */
+  readonly newGroup?: boolean | undefined
 }
 
 /** A count is null if the cluster does not tell it, or the user may not see it. */
@@ -227,14 +235,14 @@ export interface WorkOptions extends ConnectOptions, RetryOptions {
   readonly createTopic?: boolean | undefined
   /** The partitions of each topic, as for `openQueue`: another count is an error. Default: any count. */
   readonly partitions?: number | undefined
-  /** The share group. Its workers divide the jobs among them. */
-  readonly group: string
+  /** The share group, whose workers divide the jobs among them. Several topics need one. Default: the topic's name. */
+  readonly group?: string | undefined
   /** The most jobs that run at a time. Default: 1. */
   readonly concurrency?: number | undefined
   /**
    * The group's first job in a partition that it has not read before. It counts for this start only.
-   * Default: `'earliest'`, unless an operator has chosen `share.auto.offset.reset`. If another group, or a deleted one with
-   * this id, has finished jobs that the topic still has, a new group must pass this option.
+   * Default: `'earliest'`, unless an operator has chosen `share.auto.offset.reset`. If another group, or a deleted one,
+   * has finished jobs that the topic still has, a new group must pass this option.
    */
   readonly from?: 'earliest' | 'latest' | undefined
   /**

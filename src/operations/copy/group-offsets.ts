@@ -36,30 +36,36 @@ export interface GroupReading {
    */
   readonly onLeaderless?: ((partition: string) => void) | undefined
   /** The groups to read, if the caller has listed them. It is complete if no partition was without a coordinator. */
-  readonly listing?: { readonly groups: readonly GroupListing[]; readonly isComplete: boolean }
+  readonly listing?: Listing
+}
+
+interface Listing {
+  readonly groups: readonly GroupListing[]
+  readonly isComplete: boolean
 }
 
 const maxConcurrentGroups = 16
 export const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
 
+/** The caller's listing, or else a new one. */
+export async function listingFor(cluster: Cluster, { listing, onLeaderless }: GroupReading = {}): Promise<Listing> {
+  if (listing !== undefined) return listing
+  const leaderless: string[] = []
+  const groups = await listAllGroups(cluster, onLeaderless && ((partition) => leaderless.push(partition)))
+  for (const partition of leaderless) onLeaderless?.(partition)
+  return { groups, isComplete: leaderless.length === 0 }
+}
+
 export async function forEachGroup(
-  cluster: Cluster,
+  { groups, isComplete }: Listing,
   kind: 'consumer' | 'share',
-  { knownIds = [], onDenied, onLeaderless, listing }: GroupReading = {},
+  { knownIds = [], onDenied }: GroupReading = {},
   read: (groupId: string, hasMembers: boolean) => Promise<void>,
-  onListed?: (groupIds: readonly string[]) => Promise<void>,
 ): Promise<void> {
-  let isComplete = listing?.isComplete ?? true
-  const noteLeaderless = (partition: string): void => {
-    isComplete = false
-    onLeaderless?.(partition)
-  }
-  const groups = listing?.groups ?? (await listAllGroups(cluster, onLeaderless && noteLeaderless))
   const isOfKind = ({ protocolType }: GroupListing) => (protocolType === 'share') === (kind === 'share')
   const listed = new Map(groups.filter(isOfKind).map((group) => [group.groupId, group]))
   const unlisted = new Set(isComplete ? knownIds : [])
   if (unlisted.size > 0) for (const { groupId } of groups) unlisted.delete(groupId)
-  await onListed?.([...listed.keys()])
   await forEachBounded([...listed.keys(), ...unlisted], maxConcurrentGroups, async (groupId) => {
     const group = listed.get(groupId)
     try {
@@ -80,19 +86,18 @@ export async function readGroups(
   reading?: GroupReading,
 ): Promise<readonly GroupCommits[]> {
   const groups: GroupCommits[] = []
-  let fetched: Awaited<ReturnType<typeof fetchCommittedOfMany>> | undefined
-  const fetchMany = async (groupIds: readonly string[]) => {
-    // Fewer groups are asked all at once anyway.
-    if (groupIds.length > maxConcurrentGroups)
-      fetched = await fetchCommittedOfMany(cluster, groupIds, { requireStable, topics })
-  }
+  const listing = await listingFor(cluster, reading)
+  const groupIds = listing.groups.flatMap(({ groupId, protocolType }) => (protocolType === 'share' ? [] : groupId))
+  // Fewer groups are asked all at once anyway.
+  const isMany = groupIds.length > maxConcurrentGroups
+  const fetched = isMany ? await fetchCommittedOfMany(cluster, groupIds, { requireStable, topics }) : undefined
   const read = async (groupId: string, hasMembers: boolean) => {
     const commits = (fetched?.get(groupId) ?? (await fetchCommitted(cluster, groupId, requireStable, topics))).map(
       ({ topic, partition, committedOffset: offset, metadata }) => ({ topic, partition, offset, metadata }),
     )
     if (commits.length > 0) groups.push({ groupId, hasMembers, commits })
   }
-  await forEachGroup(cluster, 'consumer', reading, read, fetchMany)
+  await forEachGroup(listing, 'consumer', reading, read)
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
 }
 

@@ -16,7 +16,7 @@ import {
 import { type Offset, partitionName } from '../../foundation/base/index.ts'
 import { BatchView } from '../../foundation/protocol/index.ts'
 import { MirrorError } from './errors.ts'
-import { forEachGroup } from './group-offsets.ts'
+import { forEachGroup, listingFor } from './group-offsets.ts'
 import { batchAt } from './raw-fetch.ts'
 
 /** Commits those offsets again: without an epoch, and no later than `ends`. Throws if such a group has members. */
@@ -28,7 +28,7 @@ export async function renewOutdatedOffsets(
   if (topics.size === 0) return
   const outdated = new Map<string, Commit[]>()
   // A user who may list all groups need not be allowed to describe those of other teams.
-  await forEachGroup(target, 'consumer', { onDenied: () => undefined }, async (groupId) => {
+  await forEachGroup(await listingFor(target), 'consumer', { onDenied: () => undefined }, async (groupId) => {
     const commits: Commit[] = []
     for (const committed of await fetchCommitted(target, groupId, false, topics)) {
       const { topic, partition, committedOffset, metadata } = committed

@@ -12,7 +12,7 @@ import {
 } from '../../client/engine/index.ts'
 import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
-import { type CopiedGroups, forEachGroup, type GroupReading, isActive } from './group-offsets.ts'
+import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listingFor } from './group-offsets.ts'
 import type { PositionMap } from './position-map.ts'
 import { acknowledged, type RecordStates, ShareStates } from './share-states.ts'
 
@@ -38,7 +38,7 @@ export async function readShareGroups(
 ): Promise<readonly (ShareGroup & { readonly hasMembers: boolean })[]> {
   const groups: (ShareGroup & { readonly hasMembers: boolean })[] = []
   const stored = new ShareStates(cluster)
-  await forEachGroup(cluster, 'share', reading, async (groupId, hasMembers) => {
+  await forEachGroup(await listingFor(cluster, reading), 'share', reading, async (groupId, hasMembers) => {
     const offsets = await cluster.retrying(async () => {
       const own = (await fetchShareOffsets(cluster, groupId)).filter(({ topic }) => topics.has(topic))
       const existing = await withoutLostPartitions(cluster, own)

@@ -180,3 +180,20 @@ test('produce --delay and --at deliver each line at its time, with its key', asy
     expect(await produce(...args)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
   }
 })
+
+test("groups copy-offsets renames a queue's group, and the new worker runs only the job that waits", async () => {
+  await using broker = await startBroker({ topics: ['emails'] })
+  await using queue = await openQueue(emails(broker))
+  const values: unknown[] = []
+  const worker = await work(mailers(broker), (job) => values.push(job.json()))
+  await queue.add('done')
+  await broker.waitForQueue('mailers', 'emails', longWait)
+  const copy = () => run(broker, 'groups', 'copy-offsets', 'mailers', 'emails', '--execute')
+  expect(await copy()).toMatchObject({ code: 2, stderr: expect.stringContaining('it has workers') })
+  await worker.stop()
+  await queue.add('waits')
+  expect(await copy()).toMatchObject({ code: 0, stderr: expect.stringContaining('groups delete mailers') })
+  await using _renamed = await work(emails(broker), (job) => values.push(job.json()))
+  await broker.waitForQueue('emails', 'emails', longWait)
+  expect(values).toEqual(['done', 'waits'])
+})

@@ -21,7 +21,7 @@ export async function addEmail(): Promise<string> {
 export const isRefusal = (error: unknown): boolean => error instanceof ConfigError && error.problems.length > 0
 
 export function startWorker(): Promise<Worker> {
-  return work<{ to: string }>({ bootstrapServers: ['localhost:9092'], topic: 'emails', group: 'mailers' }, (job) => {
+  return work<{ to: string }>({ bootstrapServers: ['localhost:9092'], topic: 'emails' }, (job) => {
     // @ts-expect-error: an email has no such field
     job.json().from
     // @ts-expect-error: a value is a Buffer

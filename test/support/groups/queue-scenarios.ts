@@ -90,8 +90,8 @@ export function queueScenarios(target: () => QueueTarget): void {
     await using queue = await target().openQueue({ bootstrapServers: target().bootstrapServers, topic: name })
     await queue.add('early')
     const jobs: Job[] = []
-    await start((job) => jobs.push(job) === 1 && job.reject('Down'), { from: undefined })
-    await until(async () => (await queue.counts(name)).failed === 1, 'the job has failed')
+    await start((job) => jobs.push(job) === 1 && job.reject('Down'), { from: undefined, group: undefined })
+    await until(async () => (await queue.counts()).failed === 1, 'the job has failed')
     await admin.untilWorkedOff(name)
     context
       .expect(await queue.retry((await queue.list('failed')).jobs))

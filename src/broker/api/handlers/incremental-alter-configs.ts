@@ -17,8 +17,8 @@ export const incrementalAlterConfigs = defineApi({
   api: apis.IncrementalAlterConfigs,
   versions: { min: 0, max: 1 },
   access: { list: { kind: 'topic', requestFields: ['resources'], responseField: 'responses' }, each: 'alterConfigs' },
-  async handle({ resources, validateOnly, queueTopics }, context) {
-    if (!validateOnly) markQueues(queueTopics, context)
+  async handle({ resources, validateOnly, queueTopics, limitedGroup }, context) {
+    if (!validateOnly) markQueues(queueTopics, limitedGroup, context)
     const responses = await alterResources(
       resources,
       ({ configs }) => {

@@ -374,7 +374,7 @@ export class GroupCoordinator {
 
   /** The groups of all partitions that this broker coordinates; refused while one of them is being loaded. */
   async listGroups(request: ListGroupsRequest, turn: NextTurn = this.#nextTurn): Promise<ListGroupsResponse> {
-    const isWanted = listFilterOf(request)
+    const filter = listFilterOf(request)
     const groups: ListedGroup[] = []
     const listedPartitions: number[] = []
     let listedInTurn = 0
@@ -382,7 +382,7 @@ export class GroupCoordinator {
       const list = await this.#runtime.run<readonly ListedGroup[]>(
         partition,
         null,
-        (machine, now, ticket) => machine.list(isWanted, ticket, now),
+        (machine, now, ticket) => machine.list(filter, ticket, now),
         alwaysMayBeStale,
       )
       if (!list.ok) {

@@ -132,7 +132,9 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     if (value === null) {
       group.offsets.delete(topic, partition)
       group.pendingOffsets.delete(topic, partition)
+      if (!group.offsets.byTopic.has(topic)) this.#groups.byTopic.delete(topic, group)
     } else {
+      if (!group.offsets.byTopic.has(topic)) this.#groups.byTopic.add(topic, group)
       group.offsets.set(topic, partition, value)
       group.pendingOffsets.supersede(topic, partition)
     }
@@ -163,7 +165,9 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     this.#groupIdsByProducer.delete(producerId)
     for (const groupId of groupIds) {
       const group = this.#groups.holderOfOffsets(groupId)
+      const topicCount = group.offsets.byTopic.size
       group.pendingOffsets.end(producerId, result, group.offsets)
+      for (const topic of group.offsets.byTopic.keys().drop(topicCount)) this.#groups.byTopic.add(topic, group)
       this.#groups.forgetIfVacant(group)
     }
     return groupIds
@@ -244,9 +248,9 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     return { ok: true, groupId, state, protocolType: group.protocolType ?? '', protocolName, members }
   }
 
-  list(isWanted: ListFilter, ticket: Ticket<readonly ListedGroup[]>, now: Now): Effects {
+  list({ topic, isWanted }: ListFilter, ticket: Ticket<readonly ListedGroup[]>, now: Now): Effects {
     const listed: ListedGroup[] = []
-    for (const { keptId, state, protocolType, type } of this.groups) {
+    for (const { keptId, state, protocolType, type } of topic ? this.#groups.ofTopic(topic) : this.groups) {
       if (isWanted({ state, type })) listed.push({ groupId: keptId, protocolType: protocolType ?? '', state, type })
     }
     return new Effects(now).answer(ticket, listed)

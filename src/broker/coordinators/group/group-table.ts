@@ -1,7 +1,9 @@
 import { mapEntryBytes } from '../../../foundation/base/index.ts'
 import { type IdKey, idBytes, keyOfId, outsideTextBytes } from '../runtime/index.ts'
 import { ClassicGroup } from './classic/classic-group.ts'
+import type { GroupTopic } from './context.ts'
 import type { Group, HeldOffsets } from './group.ts'
+import { TopicIndex } from './topic-index.ts'
 
 type GroupClass<G extends Group> = new (groupId: string, held?: HeldOffsets) => G
 
@@ -12,6 +14,7 @@ type GroupClass<G extends Group> = new (groupId: string, held?: HeldOffsets) => 
  * log, so it is replayed into `claim`. A tombstone proves nothing, so it is replayed into `find`.
  */
 export class GroupTable {
+  readonly byTopic = new TopicIndex()
   readonly #groups = new Map<IdKey, Group>()
   /** The groups that were handed out since the last count, and so may have changed. */
   readonly #touched = new Set<Group>()
@@ -27,6 +30,12 @@ export class GroupTable {
   /** Follows changes, as the iterator of a `Map` does. */
   values(): MapIterator<Group> {
     return this.#groups.values()
+  }
+
+  /** The groups with offsets or share state in a topic. */
+  ofTopic({ name, topicId }: GroupTopic): Group[] {
+    const keys = new Set([...this.byTopic.groupKeysOf(name), ...this.byTopic.groupKeysOf(topicId)])
+    return [...keys].flatMap((key) => this.#groups.get(key) ?? [])
   }
 
   /** The estimated memory of all groups. */

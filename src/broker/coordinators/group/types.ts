@@ -1,6 +1,7 @@
 import type { Uuid } from '../../../foundation/base/index.ts'
 import type { MembershipRefusal, MembershipRequest } from '../../replication/index.ts'
 import type { KeptText, ProducerRefusal } from '../runtime/index.ts'
+import type { GroupTopic } from './context.ts'
 
 /**
  * Requests and answers of the group coordinator: Kafka's fields without its versions. Facts that depend on a request's
@@ -252,6 +253,8 @@ export interface ListGroupsRequest {
   readonly states: readonly string[]
   /** Case-insensitive; empty means all types. */
   readonly types: readonly string[]
+  /** Asks only for the groups with offsets or share state in this topic. */
+  readonly topic?: GroupTopic | undefined
 }
 
 export type ListGroupsResponse =

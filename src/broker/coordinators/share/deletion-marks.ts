@@ -2,7 +2,7 @@
  * Remembers how far deleted share groups had got. A topic keeps its finished jobs, so the next worker of such a group would run
  * them all again. With the mark it asks where to begin.
  */
-import { stringBytes } from '../../../foundation/base/index.ts'
+import { stringBytes, type Uuid } from '../../../foundation/base/index.ts'
 import { isFinished } from '../../../foundation/jobs/index.ts'
 import type { SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf, type DeletionRecord, type ShareSnapshot } from './records.ts'
@@ -26,6 +26,10 @@ export class DeletionMarks {
 
   get(key: SharePartitionKey): DeletionRecord['deletion'] {
     return this.#marks.get(coordinatorKeyOf(key))?.deletion ?? null
+  }
+
+  keysOf(topicId: Uuid): SharePartitionKey[] {
+    return [...this.#marks.values()].flatMap(({ key }) => (key.topicId === topicId ? key : []))
   }
 
   /** The records that go with the deletion of a state. */

@@ -87,6 +87,17 @@ export class ShareCoordinator {
     return (await Promise.all(reading)).flat()
   }
 
+  /** Undefined unless that partition of `__share_group_state` is loaded. */
+  async deletedGroupsOf(shard: number, topicId: Uuid): Promise<string[] | undefined> {
+    const read = await this.#runtime.run<string[]>(
+      shard,
+      null,
+      (machine, _now, ticket) => ({ answers: [answer(ticket, machine.deletedGroupsOf(topicId))] }),
+      alwaysMayBeStale,
+    )
+    return read.ok ? read.value : undefined
+  }
+
   becomeLeader(partition: number, leaderEpoch: LeaderEpoch): void {
     this.#runtime.becomeLeader(partition, leaderEpoch)
   }

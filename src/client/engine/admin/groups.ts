@@ -23,6 +23,7 @@ import { fetchShareOffsets } from './share-offsets.ts'
 /** `foundation/config/` has it too, but a client does not load the broker's settings. */
 const offsetsTopic = '__consumer_offsets'
 const versionWithStates = 4
+const versionWithTypes = 5
 const versionWithStableOffsets = 7
 const coordinatorRefusals: readonly number[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE]
 
@@ -35,6 +36,15 @@ export interface GroupListing {
   readonly coordinatorId: number
   /** `classic`, `consumer` (KIP-848) or `share`. Kafka also has `streams`. */
   readonly type: string
+  /** The coordinator has found the group by `GroupFilter.topic`. */
+  readonly isOfTopic?: true
+}
+
+export interface GroupFilter {
+  readonly type?: string
+  readonly state?: string
+  /** Kafka and 0.15 ignore it. `topic-groups.ts` allows for that. */
+  readonly topic?: string
 }
 
 /** One broker's word on the partitions of `__consumer_offsets`. Only Rookery gives it, from 0.15 on. */
@@ -45,12 +55,16 @@ type Coverage = Pick<ListGroupsResponse, 'partitionCount' | 'listedPartitions'>
  * something. A partition of `__consumer_offsets` without a coordinator fails the listing at the timeout. A caller that can do
  * without its groups gives `onLeaderless`, which gets the partition's name.
  */
-export async function listAllGroups(cluster: Cluster, onLeaderless?: (partition: string) => void) {
+export async function listAllGroups(
+  cluster: Cluster,
+  onLeaderless?: (partition: string) => void,
+  filter: GroupFilter = {},
+) {
   const mayBePartial = onLeaderless !== undefined
   let unlisted: readonly number[] = []
   const list = async () => {
     const coverages: Coverage[] = []
-    const groups = await listGroups(cluster, coverages)
+    const groups = await listGroups(cluster, filter, coverages)
     // The metadata doesn't show a leader whose disk is full, and not every user may see it.
     unlisted = unlistedPartitions(coverages)
     if (!mayBePartial && unlisted.length > 0)
@@ -72,16 +86,20 @@ function unlistedPartitions(coverages: readonly Coverage[]): number[] {
 }
 
 /** Lists the groups of all brokers, sorted by id. Those without a coordinator are missing. */
-export async function listGroups(cluster: Cluster, coverages?: Coverage[]): Promise<readonly GroupListing[]> {
+export async function listGroups(
+  cluster: Cluster,
+  filter: GroupFilter = {},
+  coverages?: Coverage[],
+): Promise<readonly GroupListing[]> {
   const groups: GroupListing[] = []
   for (const { nodeId } of (await cluster.refresh([])).brokers) {
     try {
-      for (const group of await groupsOf(cluster, nodeId, coverages)) groups.push(group)
+      for (const group of await groupsOf(cluster, nodeId, filter, coverages)) groups.push(group)
     } catch (error) {
       if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.
       coverages?.splice(0)
-      return await listGroups(cluster, coverages)
+      return await listGroups(cluster, filter, coverages)
     }
   }
   groups.sort((left, right) => (left.groupId < right.groupId ? -1 : Number(left.groupId > right.groupId)))
@@ -89,18 +107,43 @@ export async function listGroups(cluster: Cluster, coverages?: Coverage[]): Prom
   return groups.filter(({ groupId }, index) => groupId !== groups[index + 1]?.groupId)
 }
 
-async function groupsOf(cluster: Cluster, coordinatorId: number, coverages?: Coverage[]): Promise<GroupListing[]> {
+async function groupsOf(
+  cluster: Cluster,
+  coordinatorId: number,
+  filter: GroupFilter,
+  coverages?: Coverage[],
+): Promise<GroupListing[]> {
   const connection = await cluster.watched(coordinatorId)
   for (const retryState = cluster.retryState(); ;) {
-    const request = { asksPartitions: coverages !== undefined }
-    const { errorCode, groups, partitionCount, listedPartitions } = await connection.call(apis.ListGroups, request)
+    const { errorCode, groups, partitionCount, listedPartitions, isOfTopic } = await askForGroups(
+      connection,
+      filter,
+      coverages !== undefined,
+    )
     if (errorCode === 0) {
       coverages?.push({ partitionCount, listedPartitions })
       const listed = groups.map((group) => listingOf(group, coordinatorId))
+      if (isOfTopic) return listed.map((group) => ({ ...group, isOfTopic }))
       return connection.serves(apis.ListGroups, versionWithStates) ? listed : await withStates(connection, listed)
     }
     await retryState.wait(new RequestRefusedError('Groups', errorCode))
   }
+}
+
+/** Sends one ListGroups request. A broker without the filter of types has only classic groups. */
+export async function askForGroups(
+  connection: BrokerCalls,
+  { type, state, topic }: GroupFilter,
+  asksPartitions = false,
+) {
+  const hasTypes = connection.serves(apis.ListGroups, versionWithTypes)
+  const response = await connection.call(apis.ListGroups, {
+    typesFilter: type !== undefined && hasTypes ? [type] : [],
+    statesFilter: state !== undefined && connection.serves(apis.ListGroups, versionWithStates) ? [state] : [],
+    topicFilter: topic ?? null,
+    asksPartitions,
+  })
+  return hasTypes || (type ?? 'classic') === 'classic' ? response : { ...response, groups: [] }
 }
 
 /** For Kafka before 2.6. The state stays empty if the group has moved, or this user may not describe it. */

@@ -105,14 +105,17 @@ async function fetchPositions(cluster: Cluster, groupId: string): Promise<readon
   })
 }
 
-/** Commits `resets` for a group that has no members, or sets a share group's start offsets. Throws `RequestRefusedError`. */
+/**
+ * Commits `resets` for a group that has no members, or sets a share group's start offsets. With `asShareGroup`, a missing group
+ * becomes a share group. Throws `RequestRefusedError`.
+ */
 export async function applyReset(
   cluster: Cluster,
   groupId: string,
   resets: readonly (TopicPartition & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
-  { isShift = false } = {},
+  { isShift = false, asShareGroup = false } = {},
 ): Promise<void> {
-  if (await isShareGroup(cluster, groupId)) return await alterShareOffsets(cluster, groupId, resets)
+  if (asShareGroup || (await isShareGroup(cluster, groupId))) return await alterShareOffsets(cluster, groupId, resets)
   const commits = resets.map(({ topic, partition, newOffset: offset, metadata = '' }) => ({
     topic,
     partition,

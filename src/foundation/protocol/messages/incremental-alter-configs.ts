@@ -19,8 +19,10 @@ export const IncrementalAlterConfigsRequest = request({
     }),
     validateOnly: boolean(),
     mirrorFence: mirrorFence('1+'),
-    /** Rookery's own: the topics that the client uses as job queues. Kafka and 0.14 ignore it. */
+    /** Rookery's own: the topics that the client uses as job queues. Kafka ignores it. */
     queueTopics: arrayOf(string(), { versions: '1+', ignorable: true, tag: 10_001 }),
+    /** Rookery's own, from 0.16 on: a group that has got limits for the jobs of `queueTopics`. */
+    limitedGroup: string({ versions: '1+', nullable: true, default: null, ignorable: true, tag: 10_002 }),
   },
 })
 export type IncrementalAlterConfigsRequest = MessageType<typeof IncrementalAlterConfigsRequest>

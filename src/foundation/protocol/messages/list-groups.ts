@@ -11,6 +11,8 @@ export const ListGroupsRequest = request({
     typesFilter: arrayOf(string(), { versions: '5+' }),
     /** Only Rookery knows it: asks for `partitionCount` and `listedPartitions`. */
     asksPartitions: boolean({ versions: '3+', default: false, ignorable: true, tag: 10_000 }),
+    /** Only Rookery knows it, from 0.16 on: asks for the groups with offsets or share state in this topic. */
+    topicFilter: string({ versions: '3+', nullable: true, default: null, ignorable: true, tag: 10_001 }),
   },
 })
 export type ListGroupsRequest = MessageType<typeof ListGroupsRequest>
@@ -34,6 +36,8 @@ export const ListGroupsResponse = response({
     /** The partitions of `__consumer_offsets`, and those of them whose groups are in this response. -1 if not told. */
     partitionCount: int32({ versions: '3+', default: -1, tag: 10_000 }),
     listedPartitions: arrayOf(int32(), { versions: '3+', tag: 10_001 }),
+    /** The broker has applied `topicFilter`. */
+    isOfTopic: boolean({ versions: '3+', default: false, tag: 10_002 }),
   },
 })
 export type ListGroupsResponse = MessageType<typeof ListGroupsResponse>

@@ -377,7 +377,7 @@ test('topics delete-records refuses the unfinished jobs of a queue, and queues c
     code: 2,
     stderr: expect.stringContaining('rookery queues clear workers waiting'),
   })
-  const preview = inlineCommand('rookery queues clear mailers waiting').replace('mailers', 'workers')
+  const preview = inlineCommand('rookery queues clear emails waiting').replace('emails', 'workers')
   expect((await command(preview.replace('rookery ', ''))).stdout).toBe('Would clear 2 waiting jobs of jobs\n')
   expect((await command('queues clear workers waiting --execute')).stdout).toBe('Cleared 2 waiting jobs of jobs\n')
   expect(await command('topics delete-records jobs --before latest --execute')).toMatchObject({ code: 0 })
@@ -465,7 +465,7 @@ describe('an error names the cause and the remedy', () => {
       [() => plain.add(1, { id: 'a', unique: aDay, repeat: '* * * * *' }), 'unique cannot be set with repeat'],
       [() => plain.add(1, { id: 'é'.repeat(1001), unique: aDay }), 'at most 2000 bytes'],
       [() => tracked.add(1, { id: 'a' }), 'id requires unique, delay or at in a tracked queue'],
-      [() => (plain as never as TrackedQueue).get('a'), "Pass track: { group: 'GROUP', for: '24h' } to openQueue"],
+      [() => (plain as never as TrackedQueue).get('a'), "Pass track: { for: '24h' } to openQueue"],
       [() => tracked.wait('a', 5 as never), 'an object such as { timeoutMs }, got 5'],
       [
         () => openQueue({ ...target, track: { for: '1 day' } as never }),

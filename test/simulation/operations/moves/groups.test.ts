@@ -42,10 +42,13 @@ const joinMember = (wire: Wire) =>
 
 describe('consumer groups', () => {
   test('a group that is deleted while it is read is skipped, and no other failure is', () =>
-    onSource(async ({ cluster }) => {
+    onSource(async () => {
       const read = (error: Error, onDenied?: () => void) =>
-        forEachGroup(cluster, 'consumer', { knownIds: ['billing'], ...(onDenied && { onDenied }) }, () =>
-          Promise.reject(error),
+        forEachGroup(
+          { groups: [], isComplete: true },
+          'consumer',
+          { knownIds: ['billing'], ...(onDenied && { onDenied }) },
+          () => Promise.reject(error),
         )
       await read(refusal(ErrorCode.GROUP_ID_NOT_FOUND))
       await expect(read(refusal(denied))).rejects.toMatchObject({ errorCode: denied })

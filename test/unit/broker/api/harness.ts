@@ -687,6 +687,7 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     clear: async () => unavailable,
     nowMs: 0,
     allStarts: async () => [],
+    deletedGroupsOf: async () => [],
     shardStarts: async () => [],
   }
 }

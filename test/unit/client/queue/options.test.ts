@@ -38,7 +38,7 @@ test.each([
 })
 
 test('work() names all problems at once, and no secret', () => {
-  const run = check({ group: undefined, sasl: 'user:secret', tls: { key: 'secret', cert: 'secret' } })
+  const run = check({ group: '', sasl: 'user:secret', tls: { key: 'secret', cert: 'secret' } })
   expect(run).toThrow(/^4 options cannot be used:/)
   expect(run).not.toThrow(/secret/)
 })

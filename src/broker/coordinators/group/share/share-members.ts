@@ -37,14 +37,19 @@ export class ShareMembers {
   }
 
   replay(record: ShareGroupRecord): void {
-    if (record.value !== null) {
-      this.#groups.claim(record.groupId, ShareGroup).replay(record)
-      return
-    }
-    const group = this.#groups.find(record.groupId, ShareGroup)
+    const { byTopic } = this.#groups
+    const group =
+      record.value === null
+        ? this.#groups.find(record.groupId, ShareGroup)
+        : this.#groups.claim(record.groupId, ShareGroup)
     if (group === undefined) return
-    if (record.part === 'group') this.#groups.release(group)
+    const isRemoval = record.part === 'group' && record.value === null
+    if (isRemoval || record.part === 'partitions')
+      for (const topicId of group.stateful.initialized.keys()) byTopic.delete(topicId, group)
+    if (isRemoval) this.#groups.release(group)
     else group.replay(record)
+    if (record.part === 'partitions')
+      for (const topicId of group.stateful.initialized.keys()) byTopic.add(topicId, group)
   }
 
   heartbeat(

@@ -271,8 +271,8 @@ export class Bench {
   }
 
   list(request: Partial<ListGroupsRequest> = {}): readonly ListedGroup[] {
-    const isWanted = listFilterOf({ states: [], types: [], ...request })
-    return this.ask<readonly ListedGroup[]>((machine, now, ticket) => machine.list(isWanted, ticket, now)).answer!
+    const filter = listFilterOf({ states: [], types: [], ...request })
+    return this.ask<readonly ListedGroup[]>((machine, now, ticket) => machine.list(filter, ticket, now)).answer!
   }
 
   // Groups in a known state.
