@@ -9,7 +9,7 @@
  */
 import { deferred, type Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
-import { changeLimits, jobIdOfKey } from '../../foundation/jobs/index.ts'
+import { jobIdOfKey } from '../../foundation/jobs/index.ts'
 import { type Timers, within } from '../../foundation/platform/index.ts'
 import { type ChangeJobsResponse, CorruptBatchError, type RecordInput } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
@@ -54,6 +54,9 @@ interface Planned extends Decision {
   readonly index: number
   readonly keys: readonly Buffer[]
 }
+
+/** Each list walks all pending jobs, so one must serve for many changes. So many take 8 MB. */
+const maxListedOffsets = 1_000_000
 
 const undecided: Result = { isDecided: false, outcomes: [], offsets: [], heldUntilMs: -1, nowMs: -1, endOffset: -1 }
 
@@ -124,7 +127,7 @@ export class ChangeRequests {
     const list = open.find((index) => isList(changes[index]!))
     if (list !== undefined && log.settledOffset >= changes[list]!.seenOffset) {
       const { kind, seenOffset, seenMs } = changes[list]!
-      const offsets = pending.offsetsOf(kind === 'due', seenMs, seenOffset, changeLimits.changes)
+      const offsets = pending.offsetsOf(kind === 'due', seenMs, seenOffset, maxListedOffsets)
       results[list] = { ...this.#decided(parts), offsets }
     }
     const ids = await this.#idsOf(

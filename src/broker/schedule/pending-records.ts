@@ -161,22 +161,19 @@ export class PendingRecords {
    * record is never due. Neighbours in the log share batches, which are then read only once.
    */
   offsetsOf(isDue: boolean, nowMs: number, endOffset: Offset, maxCount: number): Offset[] {
-    const offsets: Offset[] = []
-    let limit = endOffset
-    const trim = () => {
-      limit = offsets.sort((left, right) => left - right).splice(maxCount)[0]!
-    }
+    if (endOffset <= 0) return []
+    const offsets = new Float64Array(this.size)
+    let count = 0
     const repeated = roles.indexOf('repeated')
     const addFrom = (slots: Iterable<number>, isValid = true) => {
       for (const slot of slots) {
         const isMeant = (isValid && this.#dueMs[slot]! <= nowMs) === isDue && this.#roles[slot] !== repeated
-        if (isMeant && this.#offsets[slot]! < limit && offsets.push(this.#offsets[slot]!) === 2 * maxCount) trim()
+        if (isMeant && this.#offsets[slot]! < endOffset) offsets[count++] = this.#offsets[slot]!
       }
     }
     for (const reason of reasons) if (reason !== 'ended') addFrom(this.#asideFor(reason), reason !== 'invalid')
     if (!isDue || this.nextDueMs <= nowMs) addFrom(this.#heap.subarray(0, this.#queuedCount))
-    if (offsets.length > maxCount) trim()
-    return offsets
+    return Array.from(offsets.subarray(0, count).sort().subarray(0, maxCount))
   }
 
   setAside({ slot }: DueRecord, reason: AsideReason): void {

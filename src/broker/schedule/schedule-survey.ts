@@ -13,7 +13,7 @@ export async function surveySchedule(
   pending: PendingRecords,
   maxListed: number,
   nowMs: number,
-): Promise<Omit<JobSurvey, 'kept' | 'dropped' | 'lastCancelMs'>> {
+): Promise<Omit<JobSurvey, 'kept' | 'dropped' | 'lastCancelMs' | 'isClearing'>> {
   const counts = {
     waiting: 0,
     running: 0,

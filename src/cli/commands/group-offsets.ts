@@ -11,7 +11,7 @@ import {
   planReset,
   shiftedReset,
 } from '../../client/engine/index.ts'
-import { requireRenamable } from '../../client/jobs/index.ts'
+import { requireNoSkippedJobs, requireRenamable } from '../../client/jobs/index.ts'
 import { counted, isTimeInSeconds, suggested } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
@@ -20,6 +20,7 @@ import { note, show, table } from '../terminal/output.ts'
 export interface CopyOptions extends ClusterCommandOptions {
   readonly topic?: readonly string[]
   readonly execute?: boolean
+  readonly force?: boolean
 }
 
 export interface ResetOptions extends CopyOptions {
@@ -91,6 +92,7 @@ async function showAndCommit(
   options: CopyOptions & Pick<ResetOptions, 'shiftBy'> & { readonly asShareGroup?: boolean },
 ): Promise<void> {
   const executed = options.execute === true
+  if (options.force !== true) await requireNoSkippedJobs(cluster, groupId, offsets)
   if (executed) await applyReset(cluster, groupId, offsets, { ...options, isShift: options.shiftBy !== undefined })
   await show(options, { groupId, executed, offsets }, () =>
     table(

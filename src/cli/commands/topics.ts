@@ -149,6 +149,7 @@ export async function alter(names: readonly string[], options: AlterOptions): Pr
 export interface DeleteOptions extends TopicsOptions {
   readonly yes?: boolean
   readonly ifExists?: boolean
+  readonly force?: boolean
 }
 
 export async function remove(names: readonly string[], options: DeleteOptions): Promise<void> {
@@ -156,6 +157,9 @@ export async function remove(names: readonly string[], options: DeleteOptions): 
   if (options.yes !== true && !(await confirmed(question))) return
   await withCluster(options, async (cluster) => {
     await refuseInternalTopics(cluster, names)
+    // Loaded late, so that the other commands on topics start sooner.
+    const { requireNoJobsInTopics } = await import('../../client/jobs/index.ts')
+    if (options.force !== true) await requireNoJobsInTopics(cluster, names)
     const deleted = await deleteTopics(cluster, names)
     const tolerated = options.ifExists === true ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : undefined
     await showOutcomes(cluster, options, deleted, tolerated, ({ name }) => `Topic ${printable(name)} deleted`)

@@ -5,6 +5,8 @@ import type * as groupCommands from '../commands/groups.ts'
 import type { ImportOptions } from '../commands/import-zookeeper.ts'
 import { collectList, collectNumbers, connected, positionsOption, skipsQuestion } from '../options.ts'
 
+const skipsJobs = 'skip unfinished jobs of a queue, although their ids stay held'
+
 export function addGroups(program: Command): void {
   const groups = program
     .command('groups')
@@ -42,7 +44,8 @@ export function addGroups(program: Command): void {
         collectList,
       )
       .option('-p, --partition <number>', 'only this partition of each topic; repeatable', collectNumbers)
-      .option('--execute', 'set the offsets; the group must have no members'),
+      .option('--execute', 'set the offsets; the group must have no members')
+      .option('--force', skipsJobs),
   ).action(async (id: string, options: ResetOptions) =>
     (await import('../commands/group-offsets.ts')).resetOffsets(id, options),
   )
@@ -53,7 +56,8 @@ export function addGroups(program: Command): void {
       .argument('<group>', 'the group to copy from')
       .argument('<target-group>', 'the group to copy to; it need not exist')
       .option('-t, --topic <topic>', 'only this topic; repeatable', collectList)
-      .option('--execute', 'set the offsets; the target group must have no members'),
+      .option('--execute', 'set the offsets; the target group must have no members')
+      .option('--force', skipsJobs),
   ).action(async (source: string, target: string, options: CopyOptions) =>
     (await import('../commands/group-offsets.ts')).copyOffsets(source, target, options),
   )

@@ -66,7 +66,7 @@ export function addQueues(program: Command): void {
       .description('preview failed jobs, and take them off the list with --execute')
       .argument('<group>')
       .argument('[jobs...]', 'job ids or positions (default: all failed jobs)')
-      .option('--execute', 'discard the jobs'),
+      .option('--execute', 'discard the jobs; unique ones keep their ids'),
   ).action(async (id: string, jobs: string[], options: RetryOptions) =>
     (await import('../commands/queues.ts')).discard(id, jobs, options),
   )

@@ -87,6 +87,7 @@ export function addTopics(program: Command): void {
       .argument('<topics...>', 'topic names', collectList),
   )
     .option('--if-exists', 'succeed if the topic does not exist')
+    .option('--force', 'delete unfinished jobs of a queue, although their ids stay held')
     .option('-y, --yes', skipsQuestion)
     .action(async (names: string[], options: topicCommands.DeleteOptions) =>
       (await import('../commands/topics.ts')).remove(names, options),

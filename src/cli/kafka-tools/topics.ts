@@ -106,7 +106,10 @@ async function alter(cluster: Cluster, options: Options): Promise<void> {
 }
 
 async function remove(cluster: Cluster, options: Options): Promise<void> {
-  expectSuccess(await deleteTopics(cluster, await selectTopics(cluster, options)))
+  const names = await selectTopics(cluster, options)
+  const { requireNoJobsInTopics } = await import('../../client/jobs/index.ts')
+  await requireNoJobsInTopics(cluster, names)
+  expectSuccess(await deleteTopics(cluster, names))
 }
 
 function expectSuccess(outcomes: readonly TopicOutcome[]): void {

@@ -16,7 +16,7 @@
  * It imports no broker code, so that a command that only talks to a cluster starts fast.
  */
 
-export { allows, seesAllGroups } from './admin/authorized.ts'
+export { requireOperation, seesAllGroups } from './admin/authorized.ts'
 export { findBrokerConditions, type ReportedCondition } from './admin/broker-conditions.ts'
 export {
   type ChangeWarning,

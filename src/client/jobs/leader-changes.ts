@@ -44,8 +44,14 @@ interface Asked {
 }
 
 const changesPerRequest = 500
-/** The connections to brokers that have said that they serve the changes. */
-const confirmed = new WeakSet<BrokerConnection>()
+/** What the broker of each connection has said that it serves. */
+const served = new WeakMap<BrokerConnection, Readonly<Record<Ability, boolean>>>()
+
+const refusals = {
+  changesJobs: 'Its leader cannot change a job. This call needs Rookery',
+  clearsJobs: 'Its leader cannot clear jobs. This call needs brokers of Rookery 0.16 or later',
+}
+type Ability = keyof typeof refusals
 
 /** The changes of one turn share requests. */
 export class LeaderChanges {
@@ -79,7 +85,7 @@ export class LeaderChanges {
     const { topic: topicName, partition } = this.#partition
     let isRepeat = false
     const request = (asked: readonly Asked[]) =>
-      callLeader(cluster, this.#partition, async (leader) => {
+      callLeader(cluster, this.#partition, 'changesJobs', async (leader) => {
         const wasRepeat = isRepeat
         isRepeat = true
         const changes = asked.map(({ change }) => change)
@@ -110,6 +116,7 @@ export class LeaderChanges {
 export function callLeader<Response extends { readonly errorCode: number; readonly errorMessage: string | null }>(
   cluster: Cluster,
   { topic, partition }: TopicPartition,
+  ability: Ability,
   call: (leader: BrokerConnection) => Promise<Response>,
 ): Promise<Response> {
   return cluster.retrying(async () => {
@@ -117,7 +124,8 @@ export function callLeader<Response extends { readonly errorCode: number; readon
     const calling = async () => {
       // The broker may hold the request for a moment, and other requests must not wait behind it.
       const leader = await cluster.broker(leaderId, 'changes')
-      if (!confirmed.has(leader)) await requireChanges(leader, topic)
+      if (!(served.get(leader) ?? (await askServed(leader)))[ability])
+        throw new RequestRefusedError(`Topic ${topic}`, ErrorCode.UNSUPPORTED_VERSION, refusals[ability])
       return await call(leader)
     }
     const response = await cluster.unlessReplaced(leaderId, { partitions: [{ topic, partition }] }, calling())
@@ -127,14 +135,10 @@ export function callLeader<Response extends { readonly errorCode: number; readon
   })
 }
 
-async function requireChanges(leader: BrokerConnection, topic: string): Promise<void> {
+async function askServed(leader: BrokerConnection) {
   const api = apis.DescribeShareGroupOffsets
-  if (!leader.serves(api) || !(await leader.call(api, { groups: [], asksLeader: true })).changesJobs) {
-    const message =
-      'Its leader cannot change a job. This call needs brokers of Rookery 0.15 or later, so upgrade them first'
-    throw new RequestRefusedError(`Topic ${topic}`, ErrorCode.UNSUPPORTED_VERSION, message)
-  }
-  confirmed.add(leader)
+  const response = leader.serves(api) ? await leader.call(api, { groups: [], asksLeader: true }) : undefined
+  return served.getOrInsert(leader, response ?? { changesJobs: false, clearsJobs: false })
 }
 
 export function unansweredError({ timeoutMs }: Cluster, topic: string, kind: 'lookup' | 'change'): RequestRefusedError {

@@ -1,12 +1,27 @@
 /**
  * Ends all jobs of a queue in one state. Workers go on meanwhile, and keep the jobs that they have.
  *
- * A partition is cleared in steps. Its leader names the next offsets that wait, and withholds them. Their tracked jobs are
- * cancelled and their ids freed, and only then does the group finish them. So a call that is interrupted leaves records that the next one finds.
+ * The leader of each partition decides first: one write ends the offsets that wait, and notes them as cleared. Only then are
+ * their tracked jobs cancelled and their ids freed, in steps, and each step is reported to the leader. So a slow caller harms
+ * no job that a worker has, and the next call finishes one that was interrupted.
  */
-import { type Offset, partitionName, type TopicPartition, UsageError } from '../../foundation/base/index.ts'
-import { isForOtherGroup, jobHeaders, scheduleSuffix } from '../../foundation/jobs/index.ts'
-import { type ClearJobsRequest, ownApis } from '../../foundation/protocol/index.ts'
+import {
+  chunksOf,
+  forEachBounded,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+  UsageError,
+} from '../../foundation/base/index.ts'
+import {
+  type ChangeOutcome,
+  changeLimits,
+  isForOtherGroup,
+  jobHeaders,
+  scheduleSuffix,
+  type TermsJob,
+} from '../../foundation/jobs/index.ts'
+import { type ClearJobsRequest, ErrorCode, type MessageInput, ownApis } from '../../foundation/protocol/index.ts'
 import {
   type Cluster,
   deleteRecords,
@@ -17,14 +32,15 @@ import {
   lagProblemsOf,
   latest,
   listOffsets,
+  requireOperation,
   seesAllGroups,
 } from '../engine/index.ts'
 import { deletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
-import { releaseJob, type TermsJob, termsJobOf } from './job-revival.ts'
+import { releaseJob, releaseToken, termsJobOf } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
 import { callLeader, LeaderChanges } from './leader-changes.ts'
-import { headerOf, readRanges } from './queue-records.ts'
+import { headerOf, rangesOf, readRanges } from './queue-records.ts'
 import { type QueueSurvey, scheduleSettingsOf } from './queues.ts'
 
 export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
@@ -36,54 +52,130 @@ export interface ClearedQueue {
   readonly topic: string
 }
 
+interface Cleared {
+  /** The jobs that the call has ended. */
+  readonly cleared: number
+  readonly keepsIds?: true
+}
+
+/** Explains `keepsIds`. */
+export const keptIdsText = 'Their ids stay held, because another group reads the topic, or may do so'
+
 type Ranges = ClearJobsRequest['ranges']
 
 /** The offsets of one step in a partition that no group has read. */
 const offsetsPerStep = 5000
+const maxConcurrentPartitions = 8
+/** The pending jobs whose removals are under way at a time. */
+const pendingPerStep = 2000
 /** Offsets are counted with those of open transactions, behind which a job may lie that was added before the call. */
 const readUncommitted = 0
 
-/** Resolves with the number of jobs that it has ended. `cluster` must be `read_committed`, and `survey` must read failed jobs. */
+/** `cluster` must be `read_committed`, and `survey` must read failed jobs. */
 export async function clearJobs(
   cluster: Cluster,
   survey: QueueSurvey,
   queue: ClearedQueue,
   state: ClearedState,
-): Promise<number> {
+): Promise<Cleared> {
   if (state === 'failed') return await clearFailed(cluster, survey, queue)
-  return await new Clearing(cluster, await requireSoleReader(cluster, queue), state).run()
+  return { cleared: await new Clearing(cluster, await requireClearable(cluster, queue, state), state).run() }
 }
 
-/** Throws `UsageError` if another group reads the topic, or may do so. Holds and delayed jobs belong to the topic. */
-export async function requireSoleReader(cluster: Cluster, { groupId, topic }: ClearedQueue): Promise<ClearedQueue> {
-  const readers = await groupsOfTopic(cluster, topic)
-  const [problem] = (await seesAllGroups(cluster))
-    ? lagProblemsOf(readers)
-    : ['This user lacks DESCRIBE on the cluster, which `rookery acls add` grants']
+/** Throws if another group reads the topic or may do so, or if a step would be refused. It changes nothing. */
+export async function requireClearable(
+  cluster: Cluster,
+  { groupId, topic }: ClearedQueue,
+  state: 'waiting' | 'scheduled',
+): Promise<ClearedQueue> {
+  const { readers, problem } = await readersOf(cluster, topic)
   if (problem !== undefined)
     throw new UsageError(`${topic} is not cleared, because another group may read it. ${problem}`)
   const ownId = groupId ?? readers.find(({ type }) => type === 'share')?.groupId ?? null
   const others = readers.filter((each) => each.groupId !== ownId).map((each) => each.groupId)
-  if (others.length === 0) return { groupId: readers.length === 0 ? null : ownId, topic }
-  const remedy =
-    'Delete those that are no longer used, or skip the jobs of one group with `rookery groups reset-offsets`'
-  throw new UsageError(
-    `${topic} is not cleared, because other groups would lose its jobs too: ${others.join(', ')}. ${remedy}`,
+  if (others.length > 0) {
+    const remedy =
+      'Delete those that are no longer used. `rookery groups reset-offsets` with --force skips the jobs for one group, but leaves their ids held'
+    throw new UsageError(
+      `${topic} is not cleared, because other groups would lose its jobs too: ${others.join(', ')}. ${remedy}`,
+    )
+  }
+  const queue = { groupId: readers.length === 0 ? null : ownId, topic }
+  if ((await scheduleSettingsOf(cluster, topic)) !== undefined)
+    await new LeaderChanges(cluster, { topic: topic + scheduleSuffix, partition: 0 }).ask({ kind: 'due', jobs: [] })
+  const { read, unread } = await partitionsByState(cluster, queue)
+  await Promise.all(read.map((partition) => askToClear(cluster, queue, partition, {})))
+  const ranges = state === 'waiting' && unread.length > 0 ? await rangesOf(cluster, topic) : []
+  if (
+    ranges.some(
+      (range) => range.nextOffset < range.endOffset && unread.some((each) => each.partition === range.partition),
+    )
+  )
+    for (const operation of ['read', 'delete'] as const) await requireOperation(cluster, [topic], operation)
+  return queue
+}
+
+/** Holds and delayed jobs belong to the topic, and so to all these groups. With a `problem`, there may be more. */
+async function readersOf(cluster: Cluster, topic: string) {
+  const readers = await groupsOfTopic(cluster, topic)
+  const [problem] = (await seesAllGroups(cluster))
+    ? lagProblemsOf(readers)
+    : ['This user lacks DESCRIBE on the cluster, which `rookery acls add` grants']
+  return { readers, problem }
+}
+
+async function partitionsOf(cluster: Cluster, topic: string): Promise<TopicPartition[]> {
+  await cluster.retrying(() => cluster.refresh([topic]))
+  return (await cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+}
+
+/** The partitions in which the group has state, and the others. */
+async function partitionsByState(cluster: Cluster, { groupId, topic }: ClearedQueue) {
+  const names = new Set(
+    (groupId === null ? [] : await fetchShareOffsets(cluster, groupId)).map((each) => partitionName(each)),
+  )
+  const { read = [], unread = [] } = Object.groupBy(await partitionsOf(cluster, topic), (each) =>
+    names.has(partitionName(each)) ? 'read' : 'unread',
+  )
+  return { read, unread }
+}
+
+/** A request that asks for nothing is only checked. */
+async function askToClear(
+  cluster: Cluster,
+  { groupId }: ClearedQueue,
+  { topic, partition }: TopicPartition,
+  asked: Partial<MessageInput<typeof ownApis.ClearJobs.request>>,
+) {
+  const request = { groupId: groupId!, topicId: (await cluster.topic(topic)).topicId, partition, ranges: [], ...asked }
+  return await callLeader(cluster, { topic, partition }, 'clearsJobs', (leader) =>
+    leader.callVersion(ownApis.ClearJobs, 1, request),
   )
 }
 
-async function clearFailed(cluster: Cluster, survey: QueueSurvey, { groupId, topic }: ClearedQueue): Promise<number> {
-  if (groupId === null) return 0
+async function clearFailed(cluster: Cluster, survey: QueueSurvey, { groupId, topic }: ClearedQueue): Promise<Cleared> {
+  if (groupId === null) return { cleared: 0 }
+  const failed = await survey.failedList(groupId)
+  // Another group may have done these jobs, and would run their duplicates.
+  const hasHolds = failed.countOf(groupId, topic) > 0 && (await hasScheduleTopic(cluster, topic))
+  const found = hasHolds ? await readersOf(cluster, topic) : undefined
+  const keepsIds = found?.problem !== undefined || found?.readers.some((each) => each.groupId !== groupId)
   let count = 0
-  for (const jobs of (await survey.failedList(groupId)).slices(groupId, topic)) {
-    const { discarded, failures } = await discardJobs(cluster, groupId, jobs, { freesIds: true })
+  for (const jobs of failed.slices(groupId, topic)) {
+    const { discarded, failures } = await discardJobs(cluster, groupId, jobs, { freesIds: !keepsIds })
     count += discarded.length
     const list = await survey.failedList(groupId, { isFresh: true })
     // Another caller may have taken a job off the list since.
     const left = failures.find(({ name }) => list.named(groupId, name) !== undefined)
     if (left !== undefined) throw new UsageError(`Job ${left.name} was not cleared: ${left.error}`)
   }
-  return count
+  return { cleared: count, ...(keepsIds && { keepsIds }) }
+}
+
+/** True also if this user may not tell. */
+async function hasScheduleTopic(cluster: Cluster, topic: string): Promise<boolean> {
+  const { topics } = await cluster.retrying(() => cluster.refresh([topic + scheduleSuffix]))
+  return topics[0]?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
 class Clearing {
@@ -104,28 +196,26 @@ class Clearing {
 
   async run(): Promise<number> {
     const cluster = this.#cluster
-    const { groupId, topic } = this.#queue
-    const partitions = await this.#partitionsOf(topic)
+    const { topic } = this.#queue
+    const partitions = await partitionsOf(cluster, topic)
     const endsAtCall = await listOffsets(cluster, partitions, latest, readUncommitted)
     // This comes first. A pending duplicate would run once its id is free.
     if ((await scheduleSettingsOf(cluster, topic)) !== undefined) {
-      const own = await this.#partitionsOf(topic + scheduleSuffix)
+      const own = await partitionsOf(cluster, topic + scheduleSuffix)
       await Promise.all(own.map((partition) => this.#clearPending(new LeaderChanges(cluster, partition))))
     }
     const ends = this.#isWaiting ? await listOffsets(cluster, partitions, latest, readUncommitted) : endsAtCall
-    const offsets = groupId === null ? [] : await fetchShareOffsets(cluster, groupId)
-    for (const each of partitions) {
-      const name = partitionName(each)
-      const bounds = { endAtCall: endsAtCall.get(name)!, endOffset: ends.get(name)! }
-      if (offsets.some((own) => partitionName(own) === name)) await this.#clearRead(each, bounds)
-      else if (this.#isWaiting) await this.#clearUnread(each, bounds)
-    }
+    // A partition that was added during the call has no job from before it.
+    const boundsOf = (each: TopicPartition) => ({
+      endAtCall: endsAtCall.get(partitionName(each)) ?? 0,
+      endOffset: ends.get(partitionName(each)) ?? 0,
+    })
+    const { read, unread } = await partitionsByState(cluster, this.#queue)
+    // All partitions are decided before the slow part begins, so that the workers start no further job.
+    await forEachBounded(read, maxConcurrentPartitions, (each) => this.#decide(each, boundsOf(each)))
+    for (const each of read) await this.#release(each)
+    if (this.#isWaiting) for (const each of unread) await this.#clearUnread(each, boundsOf(each))
     return this.#count
-  }
-
-  async #partitionsOf(topic: string): Promise<TopicPartition[]> {
-    await this.#cluster.retrying(() => this.#cluster.refresh([topic]))
-    return (await this.#cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
   }
 
   async #clearPending(changes: LeaderChanges): Promise<void> {
@@ -135,33 +225,42 @@ class Clearing {
     for (;;) {
       const { offsets } = await changes.ask({ ...list, seenOffset, seenMs })
       if (offsets.length === 0) return
-      const changed = await Promise.all(offsets.map((offset) => changes.ask({ kind: 'clear', jobs: [{ offset }] })))
-      this.#count += changed.filter(({ outcomes }) => outcomes[0] === 'cancelled').length
+      for (let first = 0; first < offsets.length; first += pendingPerStep) {
+        const step = offsets.slice(first, first + pendingPerStep)
+        const changed = await Promise.all(step.map((offset) => changes.ask({ kind: 'clear', jobs: [{ offset }] })))
+        this.#count += changed.filter(({ outcomes }) => outcomes[0] === 'cancelled').length
+      }
     }
   }
 
-  async #clearRead(partition: TopicPartition, bounds: Bounds): Promise<void> {
-    const cluster = this.#cluster
-    const { topicId } = await cluster.topic(partition.topic)
-    const key = {
-      groupId: this.#queue.groupId!,
-      topicId,
-      partition: partition.partition,
-      listsRetries: !this.#isWaiting,
-      endOffset: bounds.endOffset,
-    }
-    let step: Step = { ranges: [], jobs: new Map() }
-    for (let fromOffset = 0; ;) {
-      const request = { ...key, fromOffset, ranges: step.ranges, jobOffsets: [...step.jobs.keys()] }
-      const { endedOffsets, nextRanges } = await callLeader(cluster, partition, (leader) =>
-        leader.callVersion(ownApis.ClearJobs, 0, request),
-      )
-      // A tracked job that a worker has got meanwhile, as after a failover, is cancelled all the same.
-      for (const offset of endedOffsets) step.jobs.set(offset, true)
-      this.#count += [...step.jobs.values()].filter(Boolean).length
-      if (nextRanges.length === 0) return
-      fromOffset = nextRanges.at(-1)!.lastOffset + 1
-      step = await this.#prepare(partition, nextRanges, bounds)
+  /** Ends the offsets that wait. Only the records that have arrived during the call are read, to spare the new ones. */
+  async #decide(partition: TopicPartition, { endAtCall, endOffset }: Bounds): Promise<void> {
+    const ranges = [{ firstOffset: 0, lastOffset: endAtCall - 1 }]
+    let nextOffset = 0
+    if (endOffset > endAtCall)
+      await readRanges(this.#cluster, [{ ...partition, nextOffset: endAtCall, endOffset }], (record) => {
+        const { offset } = record
+        if (!this.#wasDueAtCall(record)) nextOffset = offset + 1
+        else if (ranges.at(-1)!.firstOffset === nextOffset) ranges.at(-1)!.lastOffset = offset
+        else ranges.push({ firstOffset: nextOffset, lastOffset: offset })
+      })
+    // Unless a new job was spared there, the end has only markers.
+    if (ranges.at(-1)!.firstOffset === nextOffset) ranges.at(-1)!.lastOffset = endOffset - 1
+    const filled = ranges.filter(({ firstOffset, lastOffset }) => firstOffset <= lastOffset)
+    for (const some of chunksOf(filled, changeLimits.clearedRanges))
+      await askToClear(this.#cluster, this.#queue, partition, { ranges: some, clearsRetries: !this.#isWaiting })
+  }
+
+  /** Frees the ids of all cleared jobs, also those that an interrupted call has left. */
+  async #release(partition: TopicPartition): Promise<void> {
+    for (let released = { releasedRanges: [] as Ranges, releasedCount: 0 }; ;) {
+      const step = await askToClear(this.#cluster, this.#queue, partition, { ...released, listsJobs: true })
+      // Another call may have released the same jobs, and counted them.
+      if (step.hasReleased) this.#count += released.releasedCount
+      if (step.nextRanges.length === 0 && released.releasedRanges.length === 0) return
+      const outcomes = await Promise.all(step.jobs.map((job) => releaseToken(this.#records, job)))
+      const isNew = (outcome: ChangeOutcome | undefined) => outcome !== 'was-cancelled'
+      released = { releasedRanges: step.nextRanges, releasedCount: step.plainCount + outcomes.filter(isNew).length }
     }
   }
 
@@ -175,42 +274,37 @@ class Clearing {
     if (openOffset > startOffset) await deleteRecords(this.#cluster, [{ ...partition, beforeOffset: openOffset }])
     for (let firstOffset = openOffset; firstOffset < bounds.endOffset; firstOffset += offsetsPerStep) {
       const lastOffset = Math.min(firstOffset + offsetsPerStep, bounds.endOffset) - 1
-      const { ranges, jobs } = await this.#prepare(partition, [{ firstOffset, lastOffset }], bounds)
       // Only the records before the first job that stays can be deleted.
-      const beforeOffset = ranges[0]?.firstOffset === firstOffset ? ranges[0].lastOffset + 1 : firstOffset
+      const { beforeOffset, jobs } = await this.#releaseUnread(partition, firstOffset, lastOffset + 1, bounds)
       await deleteRecords(this.#cluster, [{ ...partition, beforeOffset }])
       this.#count += [...jobs].filter(([offset, isCancelled]) => isCancelled || offset < beforeOffset).length
       if (beforeOffset <= lastOffset) return
     }
   }
 
-  /** Cancels the jobs in these ranges, and frees their ids. It leaves out those that were added after the call. */
-  async #prepare(partition: TopicPartition, waiting: Ranges, { endAtCall }: Bounds): Promise<Step> {
+  /**
+   * Cancels the jobs between two offsets, and frees their ids. `beforeOffset` is the first job that stays, because it was added
+   * after the call. `jobs` tells for each other one whether this has cancelled it.
+   */
+  async #releaseUnread(partition: TopicPartition, nextOffset: Offset, endOffset: Offset, { endAtCall }: Bounds) {
     const { groupId, topic } = this.#queue
-    const open = waiting.map((each) => ({ ...each }))
-    const ranges: Ranges[number][] = []
     const found = new Map<Offset, TermsJob | undefined>()
-    let next = 0
-    const read = { ...partition, nextOffset: open[0]!.firstOffset, endOffset: open.at(-1)!.lastOffset + 1 }
-    await readRanges(this.#cluster, [read], (record) => {
+    let beforeOffset = endOffset
+    await readRanges(this.#cluster, [{ ...partition, nextOffset, endOffset }], (record) => {
       const { offset } = record
-      while (open[next]!.lastOffset < offset) ranges.push(open[next++]!)
-      const range = open[next]!
-      if (offset < range.firstOffset) return
-      if (offset >= endAtCall && !this.#wasDueAtCall(record)) {
-        ranges.push({ firstOffset: range.firstOffset, lastOffset: offset - 1 })
-        range.firstOffset = offset + 1
-      } else if (!isForOtherGroup({ topic, header: (name) => headerOf(record, name) }, groupId ?? '')) {
+      if (offset >= endAtCall && !this.#wasDueAtCall(record)) beforeOffset = Math.min(beforeOffset, offset)
+      else if (!isForOtherGroup({ topic, header: (name) => headerOf(record, name) }, groupId ?? ''))
         found.set(offset, termsJobOf(record, topic, groupId))
-      }
     })
-    const jobs: Step['jobs'] = new Map()
+    const jobs = new Map<Offset, boolean>()
     const releasing = Array.from(found, async ([offset, job]) => {
+      // A job whose record stays, and which cannot be cancelled, is going to run. So it keeps its id.
+      if (offset > beforeOffset && job?.terms.track === undefined) return
       const outcome = job && (await releaseJob(this.#records, job))
       if (outcome !== 'was-cancelled') jobs.set(offset, outcome === 'cancelled' || outcome === 'running')
     })
     await Promise.all(releasing)
-    return { ranges: [...ranges, ...open.slice(next)].filter((each) => each.firstOffset <= each.lastOffset), jobs }
+    return { beforeOffset, jobs }
   }
 
   /** True for a job that the scheduler has delivered during this call, but that was due before. */
@@ -224,11 +318,4 @@ class Clearing {
 interface Bounds {
   readonly endAtCall: Offset
   readonly endOffset: Offset
-}
-
-interface Step {
-  /** The offsets that the group is to finish. */
-  readonly ranges: Ranges
-  /** The jobs among them, and whether this call has ended each. */
-  readonly jobs: Map<Offset, boolean>
 }

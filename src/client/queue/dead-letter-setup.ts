@@ -20,11 +20,12 @@ import {
   isPermissionFault,
   RequestRefusedError,
   readBrokerSettings,
+  requireOperation,
 } from '../engine/index.ts'
 import { DeadLetterWriter } from './dead-letter-writer.ts'
 import { QueueError } from './errors.ts'
 import type { WorkerOptions } from './options.ts'
-import { requireOperation, withGrants } from './permissions.ts'
+import { withGrants } from './permissions.ts'
 
 const copyKey = 'errors.deadletterqueue.copy.record.enable'
 const enableKey = 'errors.deadletterqueue.group.enable'

@@ -1,5 +1,5 @@
-import { type Acl, apis, ErrorCode, grantCommand } from '../../foundation/protocol/index.ts'
-import { allows, type Cluster, isPermissionFault, RequestRefusedError } from '../engine/index.ts'
+import { type Acl, grantCommand } from '../../foundation/protocol/index.ts'
+import { isPermissionFault } from '../engine/index.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import type { WorkOptions } from './types.ts'
 
@@ -21,24 +21,4 @@ export function withGrants(error: unknown, { sasl }: WorkOptions, { purpose, gra
   const { code } = queueErrorOf(error) as QueueError
   const message = `This worker lacks a permission that it needs to ${purpose} (${code}). Run ${commands}. ${otherwise}`
   return new QueueError(code, message, { cause: error })
-}
-
-/** Throws if the broker says that this user lacks the operation on one of the topics. A missing topic passes. */
-export async function requireOperation(
-  cluster: Cluster,
-  names: readonly string[],
-  operation: 'read' | 'write',
-): Promise<void> {
-  const request = {
-    topics: names.map((name) => ({ name })),
-    allowAutoTopicCreation: false,
-    includeTopicAuthorizedOperations: true,
-  }
-  const { topics } = await cluster.retrying(async () => await (await cluster.any()).call(apis.Metadata, request))
-  const denied = topics.find(
-    (topic) => topic.errorCode === ErrorCode.NONE && !allows(topic.topicAuthorizedOperations, operation),
-  )
-  if (denied === undefined) return
-  const message = `This call needs ${operation.toUpperCase()} on it`
-  throw new RequestRefusedError(`Topic ${denied.name}`, ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
 }

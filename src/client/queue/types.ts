@@ -99,6 +99,8 @@ export interface ClearOptions {
 export interface ClearResult {
   /** The number of jobs that this call has ended. */
   readonly cleared: number
+  /** Set if failed jobs were only discarded and keep their ids, because another group reads the topic, or may do so. */
+  readonly keepsIds?: true
 }
 
 export interface JobPage<Value = AnyJson> {

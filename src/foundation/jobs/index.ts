@@ -52,3 +52,4 @@ export {
   type StateBatch,
   truncateBatches,
 } from './state-batches.ts'
+export { type TermsJob, termsJobIn } from './terms-job.ts'

@@ -25,7 +25,7 @@ export type ChangeKind = (typeof changeKinds)[number]
 export type ChangeOutcome = CancelOutcome | 'changed' | 'held' | 'gone' | 'was-cancelled'
 
 /** The most that one request may have. An id has at most two pending jobs, the latest other one, and the one before that. */
-export const changeLimits = { changes: 1000, jobsPerChange: 4 } as const
+export const changeLimits = { changes: 1000, jobsPerChange: 4, clearedRanges: 10_000 } as const
 
 interface PendingJob {
   /** -1 if the record has no valid time. */

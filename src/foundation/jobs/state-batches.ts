@@ -24,6 +24,11 @@ export interface StateBatch {
   readonly deliveryState: number
   readonly deliveryCount: number
   readonly retry?: Retry | null | undefined
+  /**
+   * Above 0 for finished offsets that `clear` has ended, and whose jobs may still hold their ids. They keep the start offset
+   * back, and so their records, until their ids are freed or this time has come. To 0.15 they are just finished.
+   */
+  readonly clearedUntilMs?: number | undefined
 }
 
 /** Delays that end at the same time are alike, whatever their lengths. */
@@ -68,6 +73,7 @@ export function mergeBatches(
       last?.lastOffset === firstOffset - 1 &&
       last.deliveryState === winner.deliveryState &&
       last.deliveryCount === winner.deliveryCount &&
+      (last.clearedUntilMs ?? 0) === (winner.clearedUntilMs ?? 0) &&
       isSameRetry(last.retry, winner.retry)
     if (continues) merged[merged.length - 1] = { ...last, lastOffset }
     else merged.push({ ...winner, firstOffset, lastOffset })
@@ -92,6 +98,6 @@ function further(a: StateBatch, b: StateBatch): StateBatch {
 }
 
 function stageOf(batch: StateBatch): number {
-  if (isFinished(batch)) return 2
+  if (isFinished(batch)) return batch.clearedUntilMs ? 2 : 3
   return batch.deliveryState === deliveryStates.archiving ? 1 : 0
 }

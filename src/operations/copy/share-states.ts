@@ -51,7 +51,8 @@ export class ShareStates {
       const { startOffset, stateBatches } = only(response)
       const states = stateBatches
         .filter(({ lastOffset }) => lastOffset >= startOffset)
-        .map(({ retry, ...batch }) => ({
+        // A copy has other offsets and times, so cleared jobs are just finished there.
+        .map(({ retry, clearedUntilMs: _, ...batch }) => ({
           ...batch,
           firstOffset: Math.max(batch.firstOffset, startOffset),
           ...(retry && { retry }),

@@ -10,10 +10,11 @@ export const jobRules: readonly AuditRule[] = [
   defineRule({
     api: ownApis.ClearJobs,
     message: 'jobs cleared',
-    applies: ({ jobOffsets }) => jobOffsets.length > 0,
-    attempts({ groupId, topicId, partition, jobOffsets }, response, { services }) {
+    applies: ({ ranges }) => ranges.length > 0,
+    attempts({ groupId, topicId, partition }, response, { services }) {
+      if (response?.endedCount === 0) return []
       const topic = services.coordination.image.topics.byId(topicId)?.name ?? topicId
-      const value = { partition: partitionName(topic, partition), jobs: (response?.endedOffsets ?? jobOffsets).length }
+      const value = { partition: partitionName(topic, partition), offsets: response?.endedCount }
       return [{ resource: `group ${groupId}`, value, errorCode: response?.errorCode }]
     },
   }),

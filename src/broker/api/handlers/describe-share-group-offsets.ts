@@ -53,7 +53,8 @@ export const describeShareGroupOffsets = defineApi({
           : countLocks(group, context, budget)
         : describe(group, context)
     const foundJobs = request.jobLookups && (await lookUpJobs(request.jobLookups, context))
-    return { body: { groups: await inTurns(asked, context, answer), foundJobs, changesJobs: request.asksLeader } }
+    const abilities = { changesJobs: request.asksLeader, clearsJobs: request.asksLeader }
+    return { body: { groups: await inTurns(asked, context, answer), foundJobs, ...abilities } }
   },
   errorResponse: ({ groups }, errorCode) => ({
     groups: groups.map(({ groupId }) => ({ groupId, topics: [], ...errorFieldsOf(errorCode) })),

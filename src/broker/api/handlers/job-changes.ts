@@ -1,5 +1,5 @@
 /**
- * ChangeJobs and ClearJobs, 0: Rookery's own APIs behind `cancel`, `forget`, `runNow`, `retry` and `clear` of a queue.
+ * ChangeJobs, 0, and ClearJobs, 1: Rookery's own APIs behind `cancel`, `forget`, `runNow`, `retry` and `clear` of a queue.
  * ApiVersions does not list them, so a client learns of them from DescribeShareGroupOffsets.
  *
  * ChangeJobs goes to the leader of a schedule topic. It is checked as a Produce request is, and needs Read too, because its
@@ -26,13 +26,9 @@ import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
 import { heapClientOf } from '../limits/heap-client.ts'
 import { charge, quotaOf } from '../quotas/throttling.ts'
 
-const versions = { min: 0, max: 0 }
-/** Limits the work of one ClearJobs request. A leader's own lists are shorter. */
-const maxClearedOffsets = 10_000
-
 const changeJobs = defineApi({
   api: ownApis.ChangeJobs,
-  versions,
+  versions: { min: 0, max: 0 },
   access: { byHandler: 'read and write on the schedule topic' },
   overlaps: true,
   async handle(request, context) {
@@ -68,23 +64,28 @@ const changeJobs = defineApi({
   errorResponse: (_request, errorCode) => unchanged(errorCode),
 })
 
+const oldClientText = 'This broker clears jobs only for a client of Rookery 0.16 or later. Upgrade it, and clear again'
+
 const clearJobs = defineApi({
   api: ownApis.ClearJobs,
-  versions,
+  versions: { min: 0, max: 1 },
   access: { group: 'read', byHandler: 'read on the topic, which the request names by its id' },
   overlaps: true,
   async handle(request, context) {
     const { permissions, services } = context
-    const off = shareFeatureFault(context)
+    const off = context.apiVersion === 0 ? oldClientText : shareFeatureFault(context)
     if (off !== undefined) return { body: uncleared(ErrorCode.UNSUPPORTED_VERSION, off) }
     const topic = services.coordination.image.topics.byId(request.topicId)
     if (topic === undefined) return { body: uncleared(ErrorCode.UNKNOWN_TOPIC_ID) }
     if (!permissions.authorize('read', 'topic', topic.name))
       return { body: uncleared(ErrorCode.TOPIC_AUTHORIZATION_FAILED) }
-    const fault = rangesFaultOf(request)
+    const fault = rangesFaultOf(request.ranges) ?? rangesFaultOf(request.releasedRanges)
     if (fault !== undefined) return { body: uncleared(ErrorCode.INVALID_REQUEST, fault) }
+    // A client checks its permissions with such a request.
+    if (request.ranges.length + request.releasedRanges.length === 0 && !request.listsJobs)
+      return { body: uncleared(ErrorCode.NONE, null) }
     const result = await services.share.clear(request)
-    return { body: { endedOffsets: [], nextRanges: [], ...(result.ok && result), ...resultFieldsOf(result) } }
+    return { body: { nextRanges: [], ...(result.ok && result), ...resultFieldsOf(result) } }
   },
   errorResponse: (_request, errorCode) => uncleared(errorCode),
 })
@@ -105,13 +106,13 @@ function changesFaultOf(changes: ChangeJobsRequest['changes']): string | undefin
   return undefined
 }
 
-function rangesFaultOf({ ranges, jobOffsets }: ClearJobsRequest): string | undefined {
+function rangesFaultOf(ranges: ClearJobsRequest['ranges']): string | undefined {
   const isAscending = ranges.every(
     ({ firstOffset, lastOffset }, index) =>
       firstOffset > (ranges[index - 1]?.lastOffset ?? -1) && lastOffset >= firstOffset,
   )
-  if (isAscending && Math.max(ranges.length, jobOffsets.length) <= maxClearedOffsets) return undefined
-  return `A request may have at most ${maxClearedOffsets} jobs and ranges, which must ascend without overlaps`
+  if (isAscending && ranges.length <= changeLimits.clearedRanges) return undefined
+  return `A request may have at most ${changeLimits.clearedRanges} ranges, which must ascend without overlaps`
 }
 
 function unchanged(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode)) {
@@ -119,5 +120,5 @@ function unchanged(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode
 }
 
 function uncleared(errorCode: ErrorCode, errorMessage = errorMessageOf(errorCode)) {
-  return { errorCode, errorMessage, endedOffsets: [], nextRanges: [] }
+  return { errorCode, errorMessage, nextRanges: [] }
 }

@@ -12,6 +12,7 @@
  *   group-limits.ts       the pause, the rate and the limit of running jobs of a whole group
  *   deletion-marks.ts     remembers how far deleted groups had got
  *   job-survey.ts         counts and lists the unfinished jobs, for the console and the commands
+ *   cleared-jobs.ts       reads the ids of the jobs that `clear` has ended
  *   state-client.ts       calls the share coordinator, here or on another broker
  * On the leader of a partition of `__share_group_state`:
  *   state-machine.ts      the stored state and its fencing; pure.
@@ -27,6 +28,7 @@
  *   fences the writes of earlier ones.
  * - The stored state of an offset only advances. So writes can be repeated or arrive late, and none is rolled back.
  *   The exception is a log that was cut. A new leader then cuts the state too, once, before it delivers.
+ * - The id of a cleared job is freed between two stored states, cleared and finished. Neither is ever delivered.
  * - A dead letter is written between two stored states, 'archiving' and finished: at least once.
  *
  * docs/internals/share-groups.md has the reasons.

@@ -23,12 +23,18 @@ export interface SurveyBudget {
   bytes: number
 }
 
-interface SurveyParts {
+export interface ReaderParts {
   readonly groupId: string
   readonly replica: LedReplica
   readonly isCommittedOnly: boolean
   readonly offload: Offload
   readonly pace: Pacer
+  readonly budget: Pick<SurveyBudget, 'bytes'>
+  /** Also reads from tiered storage. */
+  readonly mayDownload?: boolean
+}
+
+interface SurveyParts extends ReaderParts {
   readonly budget: SurveyBudget
   /** By the clock of the locks. */
   readonly nowMs: number
@@ -113,10 +119,11 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
     dropped: 0,
     due: 0,
     lastCancelMs: -1,
+    isClearing: state.cleared.length > 0,
   }
 }
 
-function headerOf({ headers }: Pick<KafkaRecord, 'headers'>, name: string): string | undefined {
+export function headerOf({ headers }: Pick<KafkaRecord, 'headers'>, name: string): string | undefined {
   return lastHeader(headers, name)?.value?.toString()
 }
 
@@ -129,25 +136,30 @@ interface ReadBatch {
   mayHaveRetries: boolean
 }
 
-/** Reads a log's local batches at ascending offsets, within the budget. */
-class BatchReader {
-  readonly #parts: SurveyParts
+/** Reads a log's batches at ascending offsets, within the budget. */
+export class BatchReader {
+  readonly #parts: ReaderParts
   readonly #endOffset: Offset
   /** Descending, so that the next one is the last. */
   #batches: ReadBatch[] = []
 
-  constructor(parts: SurveyParts, endOffset: Offset) {
+  constructor(parts: ReaderParts, endOffset: Offset) {
     this.#parts = parts
     this.#endOffset = endOffset
   }
 
   /** The first batch that ends at or above `fetchOffset`; undefined if it cannot be read. */
   async from(fetchOffset: Offset): Promise<ReadBatch | undefined> {
-    const { replica, isCommittedOnly: withAborted, budget } = this.#parts
+    const { replica, isCommittedOnly: withAborted, budget, mayDownload } = this.#parts
     while ((this.#batches.at(-1)?.batch.lastOffset ?? fetchOffset) < fetchOffset) this.#batches.pop()
     if (this.#batches.length > 0 || budget.bytes <= 0 || fetchOffset >= this.#endOffset) return this.#batches.at(-1)
     const range = { fetchOffset, endOffset: this.#endOffset, maxBytes: readBytes, minOneBatch: true }
-    const read = await replica.log.read({ ...range, withAborted, isLocalOnly: true, background: { use: 'backlog' } })
+    const read = await replica.log.read({
+      ...range,
+      withAborted,
+      isLocalOnly: !mayDownload,
+      background: { use: 'backlog' },
+    })
     if ('outOfRange' in read) return undefined
     const chunks = read.chunks.map((chunk) => Buffer.from(chunk))
     const isAborted = abortedTest(read)

@@ -16,10 +16,11 @@ export interface Offsets {
 
 /**
  * The cause of a change to 'archiving' or 'finished'. 'skipped' offsets hold no record to deliver. 'deleted' ones did.
- * 'given-up' is an acceptance after the worker has written the dead letter.
+ * 'given-up' is an acceptance after the worker has written the dead letter. A finished range loses its cause when it is stored,
+ * except for 'cleared': see `StateBatch.clearedUntilMs`.
  */
 export type Cause =
-  'accepted' | 'given-up' | 'cancelled' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped' | 'deleted'
+  'accepted' | 'given-up' | 'cancelled' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped' | 'deleted' | 'cleared'
 
 export interface Range extends Offsets {
   readonly state: 'available' | 'postponed' | 'acquired' | 'archiving' | 'finished'
@@ -30,7 +31,7 @@ export interface Range extends Offsets {
   readonly holder: string
   /** Start of the holder's lock, which a renewal does not move; otherwise 0. */
   readonly acquiredMs: number
-  /** End of the holder's lock, or of the delay by the monotonic clock; otherwise 0. */
+  /** End of the holder's lock, or of the delay by the monotonic clock, or `clearedUntilMs`; otherwise 0. */
   readonly deadlineMs: number
   /** The first write that carries its state; 0 once that is stored. */
   readonly writeId: number
@@ -152,7 +153,7 @@ export class OffsetWindow {
   /** Drops the start of the window if it is finished and stored. Such ranges are all alike, so there is at most one. */
   advanceStart(): void {
     const [first] = this.#ranges
-    if (first?.state !== 'finished' || first.writeId > 0) return
+    if (first?.state !== 'finished' || first.writeId > 0 || isCleared(first)) return
     this.#startOffset = first.lastOffset + 1
     this.#replace(0, [first], [])
   }
@@ -257,6 +258,10 @@ export function isWaiting({ state }: Range): boolean {
   return state === 'available' || state === 'postponed'
 }
 
+export function isCleared({ cause }: Range): boolean {
+  return cause === 'cleared'
+}
+
 function isPostponed({ state }: Range): boolean {
   return state === 'postponed'
 }
@@ -267,5 +272,5 @@ function isActive({ state, writeId }: Range): boolean {
 
 /** An acknowledged record keeps its lock until that is stored, so consumers cannot run far ahead of a failing coordinator. */
 function takesLocks({ state, writeId, cause }: Range): boolean {
-  return state !== 'finished' || (writeId > 0 && cause !== 'skipped' && cause !== 'deleted')
+  return state !== 'finished' || (writeId > 0 && cause !== 'skipped' && cause !== 'deleted' && cause !== 'cleared')
 }

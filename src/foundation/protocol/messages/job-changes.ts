@@ -57,9 +57,10 @@ export const ChangeJobsResponse = response({
 })
 export type ChangeJobsResponse = MessageType<typeof ChangeJobsResponse>
 
-const clear = { apiKey: 19_098, name: 'ClearJobs', versions: '0', flexible: '0+' }
-/** Ascending. Both ends are included. */
-const ranges = array({ firstOffset: int64(), lastOffset: int64() })
+/** Version 0 is that of 0.15, which freed the ids first. It is declared so that it can be refused with a reason. */
+const clear = { apiKey: 19_098, name: 'ClearJobs', versions: '0-1', flexible: '0+' }
+/** Both ends are included. A list of these ascends. */
+const range = { firstOffset: int64(), lastOffset: int64() }
 
 export const ClearJobsRequest = request({
   ...clear,
@@ -67,14 +68,17 @@ export const ClearJobsRequest = request({
     groupId: string(),
     topicId: uuid(),
     partition: int32(),
-    /** The offsets that the group is to finish, unless a worker has them. */
-    ranges,
-    /** Those of them that hold a job. */
-    jobOffsets: arrayOf(int64()),
-    /** Asks for the next offsets in this range, whose end is exclusive: those that wait for a retry, or else for a worker. */
-    fromOffset: int64(),
-    endOffset: int64(),
-    listsRetries: boolean(),
+    /** Ends those of these offsets that wait for a worker, or with `clearsRetries` for a retry. */
+    ranges: array(range),
+    jobOffsets: arrayOf(int64(), { versions: '0' }),
+    fromOffset: int64({ versions: '0' }),
+    endOffset: int64({ versions: '0' }),
+    clearsRetries: boolean({ default: false }),
+    /** The `nextRanges` of an earlier response, whose ids the caller has freed, and the number of jobs in them. */
+    releasedRanges: array(range, { versions: '1+' }),
+    releasedCount: int64({ versions: '1+', default: 0 }),
+    /** Asks for `nextRanges` and their jobs. */
+    listsJobs: boolean({ versions: '1+', default: false }),
   },
 })
 export type ClearJobsRequest = MessageType<typeof ClearJobsRequest>
@@ -83,9 +87,16 @@ export const ClearJobsResponse = response({
   ...clear,
   fields: {
     ...outcome,
-    /** Those of `jobOffsets` that this request has finished. */
-    endedOffsets: arrayOf(int64()),
-    /** No worker gets them until the next request, or for a few seconds. */
-    nextRanges: ranges,
+    endedOffsets: arrayOf(int64(), { versions: '0' }),
+    /** The first offsets that are cleared, and whose ids are still to be freed. */
+    nextRanges: array(range),
+    /** The jobs in them that are unique or tracked, and the number of the others. */
+    jobs: array({ id: string(), token: string(), isTracked: boolean() }, { versions: '1+' }),
+    plainCount: int64({ versions: '1+', default: 0 }),
+    /** The offsets of `ranges` that this request has ended. */
+    endedCount: int64({ versions: '1+', default: 0 }),
+    /** No earlier request had released all of `releasedRanges`. */
+    hasReleased: boolean({ versions: '1+', default: false }),
   },
 })
+export type ClearJobsResponse = MessageType<typeof ClearJobsResponse>

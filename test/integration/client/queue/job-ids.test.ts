@@ -386,6 +386,26 @@ test('topics delete-records refuses the unfinished jobs of a queue, and queues c
   expect(await command('topics delete-records jobs --before latest --force --execute')).toMatchObject({ code: 0 })
 })
 
+test("a reset forward and a topic's deletion refuse to leave ids held, unless they are forced", async () => {
+  const { open, work, queued, command } = await setUp()
+  const queue = await open()
+  await (await work(undefined, { from: 'latest' })).stop()
+  const [reset, deletion] = ['groups reset-offsets workers --to end --execute', 'topics delete jobs --yes']
+  await queue.add('a', { id: 'a', unique: aDay }).then(queued)
+  for (const line of [reset, deletion])
+    expect(await command(line)).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/ids held.*queues clear workers/),
+    })
+  expect(await command(reset.replace('end', 'beginning'))).toMatchObject({ code: 0 })
+  await queue.clear('waiting')
+  expect(await command(reset)).toMatchObject({ code: 0 })
+  await queue.add('b', { id: 'b', unique: aDay }).then(queued)
+  expect(await command(`${reset} --force`)).toMatchObject({ code: 0 })
+  await queue.add('c', { id: 'c', unique: aDay }).then(queued)
+  expect(await command('topics delete jobs jobs.scheduled --yes')).toMatchObject({ code: 0 })
+})
+
 describe('a group', () => {
   test('gets no job while it is paused, and the tools say so', async () => {
     const { broker, openPlain, work, runs, untilRun, command } = await setUp()

@@ -60,7 +60,7 @@ test('clearing a queue is logged with the number of its jobs, and cancelling one
   await queue.cancel('one')
   for (const state of ['waiting', 'waiting', 'scheduled'] as const) await queue.clear(state)
   expect(linesOf(node).slice(setupCount)).toMatchObject([
-    { by: 'ANONYMOUS', resource: 'group workers', value: { partition: 'jobs-0', jobs: 2 } },
+    { by: 'ANONYMOUS', resource: 'group workers', value: { partition: 'jobs-0', offsets: 2 } },
     { by: 'ANONYMOUS', resource: 'partition jobs.scheduled-0', value: { jobs: 1 } },
   ])
 })

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
 import { CoordinatorRuntime } from '../../../../src/broker/coordinators/runtime/runtime.ts'
 import { PartitionLeader } from '../../../../src/broker/coordinators/share/partition-leader.ts'
-import { alterConfigs } from '../../../../src/client/engine/index.ts'
+import { SharePartition } from '../../../../src/broker/coordinators/share/share-partition.ts'
+import { alterConfigs, commitOffsets, fetchShareOffsets } from '../../../../src/client/engine/index.ts'
+import { requireNoUnfinishedJobs } from '../../../../src/client/jobs/index.ts'
 import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { workOn } from '../../../../src/client/queue/worker.ts'
@@ -72,11 +74,11 @@ test('clear ends the jobs that were on their way, and spares those that are adde
   const { run, platform, target, tracked, workOff, values } = await setUpTracked()
   await workOff(() => undefined)
   const other = await run(openQueueOn(platform, target))
-  let isFirst = true
+  let askCount = 0
   using _ = replacing(LeaderChanges, 'ask', async (ask, [change]) => {
     const changed = await ask(change)
-    if (isFirst) {
-      isFirst = false
+    // The first request only checks the permissions.
+    if (++askCount === 2) {
       await sleep(platform.timers, 5)
       await other.addMany([{ value: 'plain' }, { value: 'unique', id: 'new', unique }])
       await sleep(platform.timers, 500)
@@ -89,19 +91,61 @@ test('clear ends the jobs that were on their way, and spares those that are adde
   expect(values().sort()).toEqual(['plain', 'unique'])
 })
 
-test('a clear that is interrupted before the group has finished the records can be repeated', async () => {
-  const { run, simulation, queue, tracked, workOff, values } = await setUpTracked()
+/** A queue with three unique, tracked jobs and a plain one, which a clear has ended. Its caller has died before it freed their ids. */
+async function setUpInterrupted() {
+  const stage = await setUpTracked()
+  const { run, simulation, queue, tracked, workOff } = stage
   await workOff(() => undefined)
   await run(tracked.addMany(jobsOf(3))).then(() => run(queue.add('plain')))
   await simulation.runFor(500)
-  const restore = replacing(PartitionLeader, 'clear', async (clear, [request]) =>
-    request.ranges.length === 0 ? await clear(request) : ({ ok: false, error: 'INVALID_REQUEST' } as const),
+  using _ = replacing(PartitionLeader, 'clear', async (clear, [request]) =>
+    request.listsJobs ? ({ ok: false, error: 'INVALID_REQUEST' } as const) : await clear(request),
   )
-  await expect(run(tracked.clear('waiting')).finally(restore)).rejects.toMatchObject({ code: 'INVALID_REQUEST' })
-  expect(await run(tracked.counts())).toEqual({ ...idle, waiting: 1 })
-  expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 1 })
-  await workOff(() => undefined)
-  expect(values()).toEqual([])
+  await expect(run(tracked.clear('waiting'))).rejects.toMatchObject({ code: 'INVALID_REQUEST' })
+  const startOffset = async () => (await run(fetchShareOffsets(stage.cluster, 'workers')))[0]!.startOffset
+  return { ...stage, startOffset }
+}
+
+test('an interrupted clear has ended its jobs, and the next call frees their ids, also after a restart', async () => {
+  const { run, site, cluster, queue, tracked, survey, workOff, values, startOffset } = await setUpInterrupted()
+  site.servers[0]!.end(true)
+  site.servers[0]!.start()
+  await run(site.servers[0]!.whenUp())
+  await run(queue.add('later')).then(() => workOff(() => undefined))
+  expect([values(), await run(tracked.counts()), await startOffset()]).toEqual([['later'], idle, 0])
+  expect((await run(survey().describe('workers'))).problems).toEqual([expect.stringContaining('still hold their ids')])
+  await expect(run(requireNoUnfinishedJobs(cluster, [{ topic: 'jobs', beforeOffset: 1 }]))).rejects.toThrow('ids held')
+  expect(await run(tracked.clear('waiting'))).toEqual({ cleared: 4 })
+  expect(await run(tracked.find('job-2'))).toMatchObject({ jobs: [{ state: 'cancelled' }], heldUntil: undefined })
+  expect([await run(tracked.clear('waiting')), await startOffset()]).toEqual([
+    { cleared: 0 },
+    expect.toSatisfy((offset: number) => offset > 4),
+  ])
+})
+
+test('an interrupted clear keeps the start offset back for a week at most', async () => {
+  using _ = replacing(SharePartition, 'clear', (clear, [ranges, state, untilMs]) =>
+    clear(ranges, state, untilMs - 7 * 86_400_000 + 20_000),
+  )
+  const { simulation, startOffset } = await setUpInterrupted()
+  await simulation.runFor(15_000)
+  expect(await startOffset()).toBe(0)
+
+  await simulation.runFor(15_000)
+  expect(await startOffset()).toBeGreaterThan(3)
+})
+
+test('a caller on a slow line aborts no running job, and downloads none', async () => {
+  const { run, simulation, platform, target, tracked, start, calls, errors } = await setUpTracked()
+  await start(() => sleep(platform.timers, 9000), { concurrency: 4 })
+  await run(tracked.addMany(jobsOf(200, { headers: { padding: 'x'.repeat(20_000) } })))
+  await simulation.runFor(1000)
+  const admin = await run(openQueueOn(simulation.host('admin').platform, target))
+  // The jobs would take over half an hour.
+  simulation.network.limit('admin', 2000)
+  expect(await run(admin.clear('waiting'))).toEqual({ cleared: 196 })
+  await simulation.runFor(10_000)
+  expect([calls.map(({ job }) => job.signal.aborted), errors]).toEqual([[false, false, false, false], []])
 })
 
 test('beside a busy worker, each job either runs and keeps its id, or is cleared', async () => {
@@ -118,16 +162,12 @@ test('beside a busy worker, each job either runs and keeps its id, or is cleared
   expect(values()).toEqual(ran)
 })
 
-test('the jobs that a dead caller of clear was told of are handed out after a while', async () => {
-  const { run, simulation, queue, start, values } = await setUpTracked()
-  await run(queue.pause('workers')).then(() => start(() => undefined))
-  await run(queue.add(1)).then(() => simulation.runFor(1000))
-  const restore = replacing(PartitionLeader, 'clear', (clear, [request]) =>
-    clear(request).then(() => ({ ok: false, error: 'INVALID_REQUEST' }) as const),
-  )
-  await expect(run(queue.clear('waiting')).finally(restore)).rejects.toThrow()
-  await run(queue.resume('workers')).then(() => simulation.runFor(11_000))
-  expect(values()).toEqual([1])
+test("beside another group, clear('failed') only discards, and says so", async () => {
+  const { run, cluster, queue, workOff } = await setUpTracked()
+  await run(queue.addMany(jobsOf(2))).then(() => workOff(reject))
+  await run(commitOffsets(cluster, 'billing', [{ topic: 'jobs', partition: 0, offset: 2, metadata: '' }]))
+  expect(await run(queue.clear('failed'))).toEqual({ cleared: 2, keepsIds: true })
+  expect(await run(queue.find('job-0'))).toMatchObject({ jobs: [], heldUntil: expect.any(Date) })
 })
 
 test('cancel still reaches a waiting job after the delayed one with its id was cleared', async () => {

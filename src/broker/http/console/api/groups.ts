@@ -20,6 +20,7 @@ import {
   readersOf,
   surveyGroups,
 } from '../../../../client/engine/index.ts'
+import { requireNoSkippedJobs } from '../../../../client/jobs/index.ts'
 import { partitionName, RookeryError, type TopicPartition } from '../../../../foundation/base/index.ts'
 import type { CallContext } from './call.ts'
 import { readGently } from './gentle-reader.ts'
@@ -300,6 +301,7 @@ export async function resetOffsets(
   await withClient(async (cluster) => {
     const byTopic = new Map(input.list('offsets').map((each) => [each.text('topic'), each]))
     for (const each of byTopic.values()) await requireSameTopic(cluster, each)
+    await requireNoSkippedJobs(cluster, groupId, resets)
     await applyReset(cluster, groupId, resets)
   })
   history.forget(readKey(groupId)) // skipped messages were not read

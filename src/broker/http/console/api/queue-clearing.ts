@@ -1,4 +1,4 @@
-import { clearedStates, clearJobs, requireSoleReader } from '../../../../client/jobs/index.ts'
+import { clearedStates, clearJobs, keptIdsText, requireClearable } from '../../../../client/jobs/index.ts'
 import type { CallContext } from './call.ts'
 import { GentleSurvey, listWaitMs } from './gentle-survey.ts'
 import { requireSameTopic } from './image.ts'
@@ -7,22 +7,26 @@ import { groupOf } from './queues.ts'
 
 /** Throws if `clearQueue` would refuse, so that the dialog can say so first. */
 export async function previewClear(input: Input, { withClient }: CallContext): Promise<object> {
-  if (input.oneOf('state', clearedStates) === 'failed') return {}
+  const state = input.oneOf('state', clearedStates)
+  if (state === 'failed') return {}
   await withClient(async (cluster) => {
     for (const each of input.list('topics'))
-      await requireSoleReader(cluster, { groupId: groupOf(input), topic: each.text('topic') })
+      await requireClearable(cluster, { groupId: groupOf(input), topic: each.text('topic') }, state)
   })
   return {}
 }
 
 /** Ends the jobs of one state in `topics`, as `queue.clear` does. */
-export async function clearQueue(input: Input, context: CallContext): Promise<{ readonly cleared: number }> {
+export async function clearQueue(
+  input: Input,
+  context: CallContext,
+): Promise<{ readonly cleared: number; readonly note?: string }> {
   const [groupId, state] = [groupOf(input), input.oneOf('state', clearedStates)]
   // A refusal for one topic must come before the first is cleared.
   await previewClear(input, context)
   return await context.withClient(async (cluster) => {
     const survey = new GentleSurvey(cluster, context, { maxListed: 0, waitMs: listWaitMs.anyJob })
-    let cleared = 0
+    let [cleared, keepsIds] = [0, false]
     for (const each of input.list('topics')) {
       const topic = each.text('topic')
       // Failed jobs outlast their topic.
@@ -32,8 +36,10 @@ export async function clearQueue(input: Input, context: CallContext): Promise<{ 
         resource: `topic ${topic}`,
         value: { group: groupId, state },
       })
-      cleared += await clearJobs(cluster, survey, { groupId, topic }, state)
+      const result = await clearJobs(cluster, survey, { groupId, topic }, state)
+      cleared += result.cleared
+      keepsIds ||= result.keepsIds === true
     }
-    return { cleared }
+    return { cleared, ...(keepsIds && { note: keptIdsText }) }
   }, 'read_committed')
 }

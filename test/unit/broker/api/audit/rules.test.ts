@@ -102,13 +102,10 @@ const samples: Readonly<Record<string, readonly [number, object, string, unknown
   ],
   DeleteShareGroupOffsets: [0, { groupId: 'jobs', topics: [{ topicName: 'orders' }] }, 'group jobs', { orders: null }],
   ClearJobs: [
-    0,
-    {
-      ...{ groupId: 'jobs', topicId: topicId(0), partition: 0, fromOffset: 3, endOffset: 3, listsRetries: false },
-      ...{ ranges: [{ firstOffset: 0, lastOffset: 2 }], jobOffsets: [0, 1, 2] },
-    },
+    1,
+    { groupId: 'jobs', topicId: topicId(0), partition: 0, ranges: [{ firstOffset: 0, lastOffset: 2 }] },
     'group jobs',
-    { partition: 'orders-0', jobs: 2 },
+    { partition: 'orders-0', offsets: 2 },
   ],
   LeaveGroup: [
     4,
@@ -201,7 +198,7 @@ function broker() {
   Object.assign(services.strayLogs, { discard: async () => true })
   Object.assign(node.logDirectories, { move: async () => 'moving' })
   Object.assign(services.shareGroups, { resetOffsets: shareDone, deleteOffsets: shareDone })
-  Object.assign(services.share, { clear: async () => ({ ok: true, endedOffsets: [0, 2], nextRanges: [] }) })
+  Object.assign(services.share, { clear: async () => ({ ok: true, endedCount: 2, hasReleased: false }) })
   Object.assign(groups, {
     offsetCommit: async () => done,
     offsetDelete: async () => done,
