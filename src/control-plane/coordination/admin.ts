@@ -17,7 +17,7 @@ export type Admin = {
   ) => Promise<ControllerRequests[Kind]['response']>
 }
 
-type Send = (kind: ControllerRequestKind, request: never, timeoutMs: number) => Promise<unknown>
+type Send = (kind: ControllerRequestKind, request: never, limit: TimeLimit) => Promise<unknown>
 
 export function createAdmin(send: Send): Admin {
   const admin: Record<string, (...input: never[]) => Promise<unknown>> = {}
@@ -25,11 +25,11 @@ export function createAdmin(send: Send): Admin {
     const { admin: requestOf, needsPositiveTimeout }: RequestRow = controllerRequests[kind]
     if (requestOf === undefined) continue
     admin[kind] = (...input) => {
-      const { timeoutMs } = input.at(-1) as unknown as TimeLimit
-      if (needsPositiveTimeout && timeoutMs <= 0) {
+      const limit = input.at(-1) as unknown as TimeLimit
+      if (needsPositiveTimeout && limit.timeoutMs <= 0) {
         return Promise.reject(new CoordinationError('timed-out', `The timeout of ${kind} must be greater than 0`))
       }
-      return send(kind, requestOf(...input) as never, timeoutMs)
+      return send(kind, requestOf(...input) as never, limit)
     }
   }
   return admin as Admin

@@ -17,6 +17,8 @@ export interface ControllerClientOptions {
 
 export interface AskOptions {
   readonly waitsForImage?: boolean
+  /** See `TimeLimit.signal`. A request that can go at once is sent in any case. */
+  readonly signal?: AbortSignal | undefined
   /** The limit of the wait for the image, if it is not that of the request. */
   readonly imageDeadlineMs?: number
   /** Gets the index of the last entry that the controller had when it responded. */
@@ -59,11 +61,12 @@ export class ControllerClient {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     deadlineMs: number,
-    { waitsForImage = true, imageDeadlineMs = deadlineMs, onIndex, onController }: AskOptions = {},
+    { waitsForImage = true, imageDeadlineMs = deadlineMs, onIndex, onController, signal }: AskOptions = {},
   ): Promise<ControllerRequests[Kind]['response']> {
     const { quorum, gate, platform } = this.#options
-    for (;;) {
+    for (let isLate = this.controllerId === undefined; ; isLate = true) {
       await this.whenThere(deadlineMs)
+      if (isLate && signal?.aborted) throw new CoordinationError('timed-out', `The caller of ${kind} has gone`)
       const controller = this.controllerId
       if (controller === undefined) continue // lost again while awaiting
       const leftMs = Math.max(1, deadlineMs - platform.clock.monotonic())

@@ -11,10 +11,11 @@ export async function alterWithCertificates(
   requests: readonly AlterConfigRequest[],
   validateOnly: boolean,
   services: ApiServices,
+  signal: AbortSignal,
 ): Promise<AlterConfigResult[]> {
   const refusals = await Promise.all(requests.map((request) => refusalOf(request, services)))
   const accepted = requests.filter((_request, index) => refusals[index] === undefined)
-  const options = { timeoutMs: services.config.values.requestTimeoutMs, validateOnly }
+  const options = { timeoutMs: services.config.values.requestTimeoutMs, validateOnly, signal }
   const results = accepted.length === 0 ? [] : await services.coordination.admin.alterConfigs(accepted, options)
   if (!validateOnly && accepted.some((request) => storeKeysOf(request).length > 0))
     await services.certificates?.reload()

@@ -68,7 +68,8 @@ export const createAcls = defineApi({
     if (errorMessage !== undefined) {
       return { body: { results: acls.map(() => ({ errorCode: ErrorCode.POLICY_VIOLATION, errorMessage })) } }
     }
-    const results = await coordination.admin.createAcls(acls, { timeoutMs: config.values.requestTimeoutMs })
+    const { signal } = context.connection
+    const results = await coordination.admin.createAcls(acls, { timeoutMs: config.values.requestTimeoutMs, signal })
     return { body: { results: results.map((result) => (result.ok ? created : outcomeFieldsOf(result))) } }
   },
   errorResponse: ({ creations }, errorCode) => ({ results: creations.map(() => errorFieldsOf(errorCode)) }),
@@ -78,11 +79,12 @@ export const deleteAcls = defineApi({
   api: apis.DeleteAcls,
   versions,
   access: { cluster: 'alter' },
-  async handle({ filters }, { services: { authorizer, coordination, config } }) {
+  async handle({ filters }, { services: { authorizer, coordination, config }, connection }) {
     if (authorizer === undefined)
       return { body: { filterResults: filters.map(() => ({ ...disabled, matchingAcls: [] })) } }
     const results = await coordination.admin.deleteAcls(filters.map(filterOf), {
       timeoutMs: config.values.requestTimeoutMs,
+      signal: connection.signal,
     })
     const filterResults = results.map((result) => ({
       ...outcomeFieldsOf(result),

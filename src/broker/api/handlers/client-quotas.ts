@@ -29,12 +29,12 @@ export const alterClientQuotas = defineApi({
   api: apis.AlterClientQuotas,
   versions,
   access: { cluster: 'alterConfigs' },
-  async handle({ entries, validateOnly }, { services }) {
+  async handle({ entries, validateOnly }, { services, connection }) {
     const requests = entries.map(({ entity, ops }) => ({
       entity,
       changes: ops.map(({ key, value, remove }) => ({ key, value: remove ? null : value })),
     }))
-    const options = { timeoutMs: services.config.values.requestTimeoutMs, validateOnly }
+    const options = { timeoutMs: services.config.values.requestTimeoutMs, validateOnly, signal: connection.signal }
     const results = await services.coordination.admin.alterClientQuotas(requests, options)
     const outcomes = entries.map(({ entity }, i) => ({ ...outcomeFieldsOf(results[i]!), entity: sortedByType(entity) }))
     return { body: { entries: outcomes } }

@@ -46,7 +46,7 @@ export const alterUserScramCredentials = defineApi({
   api: apis.AlterUserScramCredentials,
   versions,
   access: { cluster: 'alter' },
-  async handle(request, { services: { coordination, config } }) {
+  async handle(request, { services: { coordination, config }, connection: { signal } }) {
     const errorMessage = securityLevelFault(coordination.image)
     if (errorMessage) return { body: refuseAll(request, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }) }
     const login = config.interBrokerLogin
@@ -57,7 +57,7 @@ export const alterUserScramCredentials = defineApi({
     }
     const deletions = request.deletions.map(({ name, mechanism }) => ({ name, mechanism, verifier: null }))
     const changes = [...deletions, ...request.upsertions.map(changeOf)]
-    const outcomes = await coordination.admin.alterCredentials({ changes, onlyAsFirst: false }, { timeoutMs })
+    const outcomes = await coordination.admin.alterCredentials({ changes, onlyAsFirst: false }, { timeoutMs, signal })
     const results = outcomes.map((outcome) => ({
       user: outcome.name,
       errorCode: outcome.ok ? ErrorCode.NONE : errorCodeOf(outcome.reason),
