@@ -8,7 +8,7 @@ import { BrokerProcess } from '../../../support/processes/broker-process.ts'
 import { releasedCheckout } from '../../../support/processes/released.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
-const checkout = await releasedCheckout('0.14')
+const checkout = await releasedCheckout('0.15')
 const old: typeof import('../../../../src/queue.ts') = await import(join(checkout, 'src/queue.js'))
 const group = 'workers'
 const inTime = { timeoutMs: 60_000 }
@@ -22,8 +22,8 @@ async function startOldBroker() {
 
 test.for([
   ['this release', () => startBroker()],
-  ['0.14', startOldBroker],
-] as const)('workers of 0.14 and of this release share a queue on a broker of %s', async ([, start]) => {
+  ['0.15', startOldBroker],
+] as const)('workers of 0.15 and of this release share a queue on a broker of %s', async ([, start]) => {
   await using broker = await start()
   const target = { bootstrapServers: broker.bootstrapServers, topic: 'jobs' }
   const track = { group, for: '1h' }
@@ -46,20 +46,18 @@ test.for([
   const { jobs } = await queue.list('failed')
   expect(jobs.map(({ error }) => error).sort()).toEqual(['Down in new', 'Down in old'])
 
-  // A leader of 0.14 decides no change, so there an application of 0.14 makes them.
-  const isOld = start === startOldBroker
-  if (isOld)
-    expect((await queue.retry(jobs)).failures).toMatchObject(
-      jobs.map(() => ({ error: expect.stringContaining('upgrade them') })),
-    )
-  expect((await (isOld ? oldQueue : queue).retry(jobs)).failures).toEqual([])
+  expect((await queue.retry(jobs)).failures).toEqual([])
   expect([await queue.wait('a', inTime), await oldQueue.wait('b', inTime)]).toEqual(['a', 'b'])
   expect([runs.length, (await queue.counts()).failed, (await oldQueue.counts()).failed]).toEqual([4, 0, 0])
 
   await queue.add('c', { id: 'c', delay: '1d' })
   expect((await queue.list('scheduled')).jobs).toMatchObject([{ id: 'c' }])
   expect((await queue.find('c')).jobs).toMatchObject([{ state: 'scheduled' }])
-  if (isOld) return await expect(queue.cancel('c')).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  // The two releases clear in opposite orders, so a client can do that only with a broker of its own release.
+  const [clearing, refused] = start === startOldBroker ? [oldQueue, queue] : [queue, oldQueue]
+  await expect(refused.clear('waiting')).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  expect(await clearing.clear('waiting')).toEqual({ cleared: 0 })
+  await expect(queue.pause()).rejects.toThrow('whose jobs go to workers')
   expect([await queue.cancel('c'), await oldQueue.get('c')]).toEqual(['cancelled', { state: 'cancelled', attempt: 0 }])
   await expect(oldQueue.wait('c')).rejects.toMatchObject({ code: 'JOB_CANCELLED' })
 })

@@ -1,14 +1,16 @@
-/** Applications and workers of 0.14 run from that release's own `rookery/queue`, and are never restarted. */
+/** Applications and workers of 0.15 run from that release's own `rookery/queue`, and are never restarted. */
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { apis } from '../../../../src/foundation/protocol/index.ts'
 import { type AddOptions, type Job, openQueue, type TrackedQueue, work } from '../../../../src/queue.ts'
 import { until } from '../../../support/condition.ts'
 import { ClusterProcesses } from '../../../support/processes/cluster-processes.ts'
 import { releasedCheckout } from '../../../support/processes/released.ts'
 
-const checkout = await releasedCheckout('0.14')
+const checkout = await releasedCheckout('0.15')
 const old: typeof import('../../../../src/queue.ts') = await import(join(checkout, 'src/queue.js'))
+const { ask } = LeaderChanges.prototype
 const group = 'workers'
 const inTime = { timeoutMs: 120_000 }
 const unique = { for: '1h' }
@@ -65,7 +67,7 @@ class Ledger {
   }
 }
 
-test('workers of 0.14 go on through a rolling upgrade and a step back, beside a new one', {
+test('workers of 0.15 go on through a rolling upgrade and a step back, beside a new one', {
   timeout: 600_000,
 }, async () => {
   await using cluster = await ClusterProcesses.start({
@@ -79,12 +81,12 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
   await using oldPlain = await old.openQueue(target)
   await using oldQueue = await old.openQueue({ ...target, track })
   const options = { ...target, group, concurrency: 2, onError: () => undefined }
-  await using _first = await old.work(options, ledger.handlerOf('0.14'))
-  await using _second = await old.work(options, ledger.handlerOf('0.14'))
+  await using _first = await old.work(options, ledger.handlerOf('0.15'))
+  await using _second = await old.work(options, ledger.handlerOf('0.15'))
   const topics = ['jobs', 'jobs.scheduled', `dlq.${group}`, '__share_group_state', '__consumer_offsets']
 
   /** Jobs flow during the change, and afterwards until a worker of each release has run one. */
-  const keepBusy = async (change: () => Promise<unknown>, releases = ['0.14', 'new']) => {
+  const keepBusy = async (change: () => Promise<unknown>, releases = ['0.15', 'new']) => {
     let isOver = false
     const changeAndRest = async () => {
       await change()
@@ -100,10 +102,10 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
     await Promise.all([changeAndRest().finally(() => (isOver = true)), addJobs()])
   }
 
-  await keepBusy(async () => undefined, ['0.14'])
+  await keepBusy(async () => undefined, ['0.15'])
   const leaderOfSchedules = async () => (await cluster.partitions(1, 'jobs.scheduled'))[0]!.leader
   const preferredId = await leaderOfSchedules()
-  // These records of 0.14 must open whole: a pending job, and one that was cancelled before it reached the queue.
+  // These records of 0.15 must open whole: a pending job, and one that was cancelled before it reached the queue.
   await oldQueue.add('stored', { id: 'stored', delay: '1d', unique, headers: { trace: 'abc' } })
   await oldQueue.add('withdrawn', { id: 'withdrawn', delay: '1d' })
   expect(await oldQueue.cancel('withdrawn')).toBe('cancelled')
@@ -124,7 +126,7 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
   expect(await queue.get('withdrawn')).toMatchObject({ state: 'cancelled' })
   expect([await queue.runNow('stored'), await oldQueue.wait('stored', inTime)]).toEqual([true, 'stored'])
 
-  // The new calls change the jobs of an application of 0.14, which waits for them meanwhile.
+  // The new calls change the jobs of an application of 0.15, which waits for them meanwhile.
   await queue.pause(group)
   const stopped = ['cancel-waiting', 'cancel-delayed', 'clear-waiting', 'clear-delayed']
   for (const id of stopped) await oldQueue.add(id, { id, unique, delay: id.endsWith('delayed') ? '1d' : 0 })
@@ -136,6 +138,16 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
   ])
   expect([await queue.clear('waiting'), await queue.clear('scheduled')]).toEqual([{ cleared: 1 }, { cleared: 1 }])
   expect(await waits).toMatchObject(stopped.map(() => ({ reason: { code: 'JOB_CANCELLED' } })))
+  // This clear is interrupted once it has ended its job. No broker of 0.15 may run that job later.
+  await oldQueue.add('interrupted', { id: 'interrupted', unique })
+  await until(async () => (await queue.find('interrupted')).heldUntil !== undefined, 'the job is in the queue')
+  const interruption = vi.spyOn(LeaderChanges.prototype, 'ask').mockImplementation(function (
+    this: LeaderChanges,
+    change,
+  ) {
+    return change.id === 'interrupted' ? Promise.reject(new Error('Interrupted')) : ask.call(this, change)
+  })
+  await expect(queue.clear('waiting').finally(() => interruption.mockRestore())).rejects.toThrow('Interrupted')
   // Only a worker can pass over this one.
   await oldQueue.add('passed', { id: 'passed', unique })
   await until(async () => (await queue.find('passed')).heldUntil !== undefined, 'the job is in the queue')
@@ -144,13 +156,14 @@ test('workers of 0.14 go on through a rolling upgrade and a step back, beside a 
   await queue.forget('unique-0')
   expect(await oldQueue.get('unique-0')).toMatchObject({ state: 'done', result: 'unique-0' })
 
-  // The first leader of the schedule topic goes back, and leads it again.
+  // The first leader of the schedule topic goes back, and leads it again. Then the others follow.
   await keepBusy(() => cluster.downgrade(preferredId))
   await keepBusy(async () => {
     const election = { electionType: 0, topicPartitions: null, timeoutMs: 30_000 }
     await cluster.with(preferredId, (client) => client.request(apis.ElectLeaders, 2, election))
-    await until(async () => (await leaderOfSchedules()) === preferredId, 'the node of 0.14 leads')
+    await until(async () => (await leaderOfSchedules()) === preferredId, 'the node of 0.15 leads')
   })
+  for (const id of cluster.ids.filter((each) => each !== preferredId)) await keepBusy(() => cluster.downgrade(id))
 
   for (const id of [...stopped, 'passed', 'withdrawn'])
     expect(await oldQueue.get(id), id).toMatchObject({ state: 'cancelled' })
