@@ -9,14 +9,14 @@
  */
 import { deferred, type Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
-import { jobIdOfKey } from '../../foundation/jobs/index.ts'
+import { type Change, type IdChange, jobIdOfKey } from '../../foundation/jobs/index.ts'
 import { type Timers, within } from '../../foundation/platform/index.ts'
 import { type ChangeJobsResponse, CorruptBatchError, type RecordInput } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
 import type { Partition, ReplicaRefusal } from '../replication/index.ts'
 import { inBatches, sizeOf } from './batches.ts'
 import { fits } from './delivery.ts'
-import { type Change, type Decision, decide } from './id-changes.ts'
+import { type Decision, decide } from './id-changes.ts'
 import { type LocatedId, locateId } from './id-records.ts'
 import { idOf } from './id-table.ts'
 import { type LookupParts, maxParkMs, maxRequestBytes } from './lookups.ts'
@@ -38,10 +38,15 @@ export interface ChangeAnswer {
   readonly writtenBytes: number
 }
 
+/** One change of a request. */
+interface Asked<Kind extends Change = Change> {
+  readonly change: Kind
+  result: Result
+}
+
 interface Parked {
-  readonly changes: readonly Change[]
+  readonly asked: readonly Asked[]
   readonly check: RecordCheck
-  readonly results: Result[]
   refusal: ChangeAnswer['refusal']
   writtenBytes: number
   /** The end of the records that it has appended. */
@@ -51,7 +56,7 @@ interface Parked {
 
 /** A decision that holds while none of `keys` has a later record. */
 interface Planned extends Decision {
-  readonly index: number
+  readonly asked: Asked
   readonly keys: readonly Buffer[]
 }
 
@@ -78,13 +83,14 @@ export class ChangeRequests {
   async ask(changes: readonly Change[], check: RecordCheck): Promise<ChangeAnswer> {
     const { leaderEpoch } = this.#replica
     const ended = deferred<void>()
-    const results = changes.map(() => undecided)
+    const asked = changes.map((change) => ({ change, result: undecided }))
     const end = () => void (this.#parked.delete(parked) && ended.resolve())
-    const parked: Parked = { changes, check, results, refusal: undefined, writtenBytes: 0, endOffset: 0, end }
+    const parked: Parked = { asked, check, refusal: undefined, writtenBytes: 0, endOffset: 0, end }
     this.#parked.add(parked)
     await within(this.#timers, maxParkMs, ended.promise)
     end()
     const { refusal, writtenBytes, endOffset } = parked
+    const results = asked.map(({ result }) => result)
     if (refusal !== undefined || writtenBytes === 0) return { refusal, results, writtenBytes }
     // A later epoch may have other records at these offsets.
     const waited = this.#replica.leads(leaderEpoch)
@@ -104,7 +110,7 @@ export class ChangeRequests {
         parked.refusal = refusal ?? (planned.some(({ records }) => records.length > 0) ? this.#writeRefusal : undefined)
         if (parked.refusal === undefined) this.#append(parked, planned, parts, config)
       })
-      if (parked.refusal !== undefined || parked.results.every(({ isDecided }) => isDecided)) parked.end()
+      if (parked.refusal !== undefined || parked.asked.every(({ result }) => result.isDecided)) parked.end()
       if (parts.pace.isSpent) await parts.pace.nextTurn()
     }
   }
@@ -120,65 +126,59 @@ export class ChangeRequests {
   }
 
   /** Also answers the changes that need no id. */
-  async #plan({ changes, results }: Parked, parts: LookupParts): Promise<Planned[]> {
+  async #plan({ asked }: Parked, parts: LookupParts): Promise<Planned[]> {
     const { log, pending, pace } = parts
     const nowMs = Math.floor(parts.nowMs)
-    const open = [...changes.keys()].filter((index) => !results[index]!.isDecided)
-    const list = open.find((index) => isList(changes[index]!))
-    if (list !== undefined && log.settledOffset >= changes[list]!.seenOffset) {
-      const { kind, seenOffset, seenMs } = changes[list]!
-      const offsets = pending.offsetsOf(kind === 'due', seenMs, seenOffset, maxListedOffsets)
-      results[list] = { ...this.#decided(parts), offsets }
+    const open = asked.filter(({ result }) => !result.isDecided)
+    const list = open.find(({ change }) => change.kind === 'list')
+    if (list?.change.kind === 'list' && log.settledOffset >= list.change.seenOffset) {
+      const { isDue, seenOffset, seenMs } = list.change
+      list.result = { ...this.#decided(parts), offsets: pending.offsetsOf(isDue, seenMs, seenOffset, maxListedOffsets) }
     }
-    const ids = await this.#idsOf(
-      open.filter((index) => !isList(changes[index]!)),
-      changes,
-      parts,
-    )
-    for (const [index, id] of ids) {
-      if (id === undefined)
-        results[index] = { ...this.#decided(parts), outcomes: changes[index]!.jobs.map(() => 'gone') }
+    const byId = new Map<string, { id: Buffer; own: Asked<IdChange>[] }>()
+    for (const [each, id] of await this.#idsOf(open.filter(isOfId), parts)) {
+      if (id === undefined) each.result = { ...this.#decided(parts), outcomes: each.change.jobs.map(() => 'gone') }
+      else byId.getOrInsert(id.toString('latin1'), { id, own: [] }).own.push(each)
     }
-    const byId = Map.groupBy(ids.keys(), (index) => ids.get(index)?.toString('latin1'))
-    byId.delete(undefined)
-    const located: [LocatedId, number[]][] = []
+    const located: [LocatedId, Asked<IdChange>[]][] = []
     let leftBytes = maxRequestBytes
-    for (const indexes of byId.values()) {
+    for (const { id, own } of byId.values()) {
       if (leftBytes <= 0) break
-      const tokens = indexes.flatMap((index) => changes[index]!.jobs.flatMap(({ token }) => token ?? []))
-      located.push([locateId(ids.get(indexes[0]!)!, tokens, parts), indexes])
-      for (const { sizeBytes } of located.at(-1)![0].wanted) leftBytes -= sizeBytes
+      const tokens = own.flatMap(({ change }) => change.jobs.flatMap(({ token }) => token ?? []))
+      const places = locateId(id, tokens, parts)
+      located.push([places, own])
+      for (const { sizeBytes } of places.wanted) leftBytes -= sizeBytes
       if (pace.isSpent) await pace.nextTurn()
     }
     const contents = await log.recordsAt(
       ascending(located.flatMap(([{ wanted }]) => wanted.map(({ offset }) => offset))),
     )
-    return located.flatMap(([{ read }, indexes]) => {
+    return located.flatMap(([{ read }, own]) => {
       const found = read(contents)
-      return indexes.flatMap((index) => {
-        const decision = found && decide(changes[index]!, found.records, nowMs)
-        return decision ? { ...decision, index, keys: found.keys } : []
+      return own.flatMap((each) => {
+        const decision = found && decide(each.change, found.records, nowMs)
+        return decision ? { ...decision, asked: each, keys: found.keys } : []
       })
     })
   }
 
-  /** By index. The id is undefined if the log has no record at the change's offset. A change that must wait has no entry. */
-  async #idsOf(indexes: readonly number[], changes: readonly Change[], parts: LookupParts) {
-    const ids = new Map<number, Buffer | undefined>()
-    const offsets = new Map<number, Offset>()
-    for (const index of indexes) {
-      const { id, jobs } = changes[index]!
+  /** The id is undefined if the log has no record at the change's offset. A change that must wait has no entry. */
+  async #idsOf(open: readonly Asked<IdChange>[], parts: LookupParts) {
+    const ids = new Map<Asked<IdChange>, Buffer | undefined>()
+    const offsets = new Map<Asked<IdChange>, Offset>()
+    for (const each of open) {
+      const { id, jobs } = each.change
       const offset = jobs[0]?.offset ?? -1
-      if (id !== null) ids.set(index, Buffer.from(id))
-      else if (offset < 0 || offset >= this.#replica.log.logEndOffset) ids.set(index, undefined)
-      else if (offset < parts.log.settledOffset) offsets.set(index, offset)
+      if (id !== null) ids.set(each, Buffer.from(id))
+      else if (offset < 0 || offset >= this.#replica.log.logEndOffset) ids.set(each, undefined)
+      else if (offset < parts.log.settledOffset) offsets.set(each, offset)
     }
     // Only the keys are wanted, and the records may be large.
     const keys = await parts.log.recordsAt(ascending(offsets.values()), { isKeyEnough: true })
-    for (const [index, offset] of offsets) {
+    for (const [each, offset] of offsets) {
       const content = keys.get(offset)
       if (content instanceof CorruptBatchError) continue
-      ids.set(index, content?.key ? jobIdOfKey(content.key) : undefined)
+      ids.set(each, content?.key ? jobIdOfKey(content.key) : undefined)
     }
     return ids
   }
@@ -194,8 +194,8 @@ export class ChangeRequests {
     parked.refusal = undefined
     parked.writtenBytes += sizeOfAll(groups.flat())
     parked.endOffset = this.#replica.log.logEndOffset
-    for (const { index, outcomes, heldUntilMs } of settled)
-      parked.results[index] = { ...this.#decided(parts), outcomes, heldUntilMs }
+    for (const { asked, outcomes, heldUntilMs } of settled)
+      asked.result = { ...this.#decided(parts), outcomes, heldUntilMs }
   }
 
   #decided({ nowMs }: LookupParts): Result {
@@ -203,8 +203,8 @@ export class ChangeRequests {
   }
 }
 
-function isList({ kind }: Change): boolean {
-  return kind === 'due' || kind === 'delayed'
+function isOfId(asked: Asked): asked is Asked<IdChange> {
+  return asked.change.kind !== 'list'
 }
 
 function ascending(offsets: Iterable<Offset>): Float64Array {
@@ -222,6 +222,6 @@ async function refusalOf(
     return { reason: 'message-too-large', message } as const
   }
   // Removing a pending job makes more room than its state takes, so a full topic can still be cleared.
-  const removesPending = ({ key, value }: RecordInput) => value === null && pending.has(Buffer.from(key!))
+  const removesPending = ({ key, value }: RecordInput) => value === null && !!key && pending.has(Buffer.from(key))
   return await check(planned.flatMap(({ records }) => (records[0] && removesPending(records[0]) ? [] : records)))
 }

@@ -43,7 +43,9 @@ export function locateId(id: Buffer, tokens: readonly string[], parts: LookupPar
         .sort((left, right) => left.offset - right.offset)
         .flatMap((record) => {
           const content = contentOf(record)
-          return content ? { ...pendingStateOf(record, content, parts), terms: termsOf(content.headers), content } : []
+          if (!content?.key) return []
+          const own = { terms: termsOf(content.headers), content: { ...content, key: content.key } }
+          return { ...pendingStateOf(record, content, parts), ...own }
         }),
       queued: job && { ...job, offset: queued.offset, untilMs: queued.dueMs },
       hold: holder && { ...holder, offset: hold!.offset, untilMs: hold!.dueMs },

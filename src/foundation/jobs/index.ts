@@ -9,7 +9,7 @@
  *   state-batches.ts    the stored state of a share group's offsets; share-state.ts joins a snapshot with its updates
  */
 
-export { type ChangeKind, type ChangeOutcome, changeKinds, changeLimits, countingJob, isDue } from './job-changes.ts'
+export { type ChangeKind, type ChangeOutcome, changeLimits, countingJob, isDue } from './job-changes.ts'
 export type { CancelOutcome, DiscardResult, JobStatus, RetryResult } from './job-status.ts'
 export {
   immediateKey,
@@ -27,6 +27,7 @@ export {
   type QueuedJob,
   severalPartitionsFault,
 } from './job-terms.ts'
+export { type Change, type IdChange, type NamedJob, parseChange } from './parse-change.ts'
 export { isForOtherGroup, parseRetryMark, type RetryMark, retryMarkLastByte } from './retry-mark.ts'
 export { rosterWaitMs } from './roster-wait.ts'
 export {

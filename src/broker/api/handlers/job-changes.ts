@@ -5,13 +5,7 @@
  * ChangeJobs goes to the leader of a schedule topic. It is checked as a Produce request is, and needs Read too, because its
  * outcomes tell the states of jobs. ClearJobs goes to the leader of the queue's partition, and needs what an acknowledgement needs.
  */
-import {
-  type ChangeKind,
-  changeKinds,
-  changeLimits,
-  maxJobIdBytes,
-  parseJobTerms,
-} from '../../../foundation/jobs/index.ts'
+import { type Change, changeLimits, parseChange } from '../../../foundation/jobs/index.ts'
 import {
   type ChangeJobsRequest,
   type ClearJobsRequest,
@@ -32,25 +26,25 @@ const changeJobs = defineApi({
   access: { byHandler: 'read and write on the schedule topic' },
   overlaps: true,
   async handle(request, context) {
-    const { topicName: topic, partition, changes } = request
+    const { topicName: topic, partition } = request
     const { permissions, services } = context
     const isAllowed = (['read', 'write'] as const).every((each) => permissions.authorize(each, 'topic', topic))
     if (!isAllowed || schedulesPastDeny(topic, context)) {
       const message = 'Changing a job needs the permissions Read and Write on this topic'
       return { body: unchanged(ErrorCode.TOPIC_AUTHORIZATION_FAILED, message) }
     }
-    const fault = changesFaultOf(changes)
-    if (fault !== undefined) return { body: unchanged(ErrorCode.INVALID_REQUEST, fault) }
+    const changes = parseChanges(request)
+    if (typeof changes === 'string') return { body: unchanged(ErrorCode.INVALID_REQUEST, changes) }
     const led = leadershipOf(
       topic,
       partition,
-      changes.some(({ id }) => id !== null),
+      changes.some((change) => change.kind !== 'list' && change.id !== null),
       services,
     )
     if (!led.ok) return { body: unchanged(led.errorCode, led.errorMessage) }
     // An outcome without a write is true only if no other leader has taken over.
     const [answer, isLeader] = await Promise.all([
-      led.schedules.change(request, led.leaderEpoch, heapClientOf(context)),
+      led.schedules.change({ topic, partition }, changes, led.leaderEpoch, heapClientOf(context)),
       led.schedules.proveLeadership({ topic, partition }, led.leaderEpoch),
     ])
     const quota = quotaOf('produce', context)
@@ -92,18 +86,13 @@ const clearJobs = defineApi({
 
 export const jobChangeApis = [changeJobs, clearJobs]
 
-function changesFaultOf(changes: ChangeJobsRequest['changes']): string | undefined {
+/** Returns the reason if one is not valid. */
+function parseChanges({ changes }: ChangeJobsRequest): Change[] | string {
   const { changes: maxChanges, jobsPerChange } = changeLimits
   if (changes.length > maxChanges || changes.some(({ jobs }) => jobs.length > jobsPerChange))
     return `A request may have at most ${maxChanges} changes with ${jobsPerChange} jobs each`
-  for (const { kind, id, jobs, terms } of changes) {
-    if (!changeKinds.includes(kind as ChangeKind)) return `A change must be one of ${changeKinds.join(', ')}`
-    if ([id, ...jobs.map(({ token }) => token)].some((text) => Buffer.byteLength(text ?? '') > maxJobIdBytes))
-      return `An id or a token may have at most ${maxJobIdBytes} bytes`
-    if (kind === 'revive' && (parseJobTerms(terms ?? '')?.token ?? '') !== jobs[0]?.token)
-      return 'The change revive needs the terms of its job'
-  }
-  return undefined
+  const parsed = changes.map(parseChange)
+  return parsed.find((each) => typeof each === 'string') ?? parsed.filter((each) => typeof each !== 'string')
 }
 
 function rangesFaultOf(ranges: ClearJobsRequest['ranges']): string | undefined {

@@ -2,14 +2,13 @@ import { GroupLimits } from '../../../../../src/broker/coordinators/share/group-
 import { LeadershipProofs } from '../../../../../src/broker/replication/index.ts'
 import { KeepReasons } from '../../../../../src/broker/retention/index.ts'
 import { ChangeRequests } from '../../../../../src/broker/schedule/change-requests.ts'
-import type { Change } from '../../../../../src/broker/schedule/id-changes.ts'
 import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
 import { ScheduleLog } from '../../../../../src/broker/schedule/schedule-log.ts'
 import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
 import { JobLists } from '../../../../../src/client/queue/job-lists.ts'
 import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
-import { keptKey } from '../../../../../src/foundation/jobs/index.ts'
+import { type Change, type JobTerms, keptKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
 import { replacing } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
@@ -20,6 +19,11 @@ const without = (changed: object) => () =>
 
 const changing = (vary: (change: Change) => Change) => () =>
   replacing(ChangeRequests, 'ask', (ask, [changes, check]) => ask(changes.map(vary), check))
+
+const reviving = (vary: (terms: JobTerms) => Partial<JobTerms>) =>
+  changing((change) =>
+    change.kind === 'revive' ? { ...change, terms: { ...change.terms, ...vary(change.terms) } } : change,
+  )
 
 export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
   'a hold counts although its job has freed it': {
@@ -63,7 +67,7 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
     property: 'a cancelled job does not begin',
   },
   'a retry takes no hold': {
-    install: changing((change) => ({ ...change, terms: change.terms?.replace('"unique"', '"other"') ?? null })),
+    install: reviving(() => ({ unique: undefined })),
     property: 'one order',
   },
   'a job is run now by a request that only looks': {
@@ -91,14 +95,11 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
     property: /^(one order|a state is true)/,
   },
   'a retried job keeps its id for ever': {
-    install: changing((change) => ({
-      ...change,
-      terms: change.terms?.replace(/"forMs":\d+/, '"forMs":7200000') ?? null,
-    })),
+    install: reviving(({ unique }) => ({ unique: unique && { ...unique, forMs: 7_200_000 } })),
     property: 'one order',
   },
   'a retried job loses its state at once': {
-    install: changing((change) => ({ ...change, terms: change.terms?.replace(/"forMs":700\b/, '"forMs":1') ?? null })),
+    install: reviving(({ track }) => (track?.forMs === 700 ? { track: { ...track, forMs: 1 } } : {})),
     property: 'one order',
   },
   'retention passes over the jobs of a group': {
