@@ -16,7 +16,7 @@ import {
   totalBytes,
   UnknownTopicError,
 } from '../../client/engine/index.ts'
-import { counted, listText, nameText, nearestOf } from '../../foundation/base/index.ts'
+import { counted, listText, nameText, nearestOf, RookeryError } from '../../foundation/base/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
@@ -127,6 +127,7 @@ export async function alter(names: readonly string[], options: AlterOptions): Pr
   await withCluster(options, async (cluster) => {
     const resources = names.map((name) => ({ kind: 'topic', name }) as const)
     if (!(await confirmedDespite(() => settingsWarnings(cluster, resources, changes), options))) return
+    if (partitions !== undefined && !(await confirmedDespite(() => limitWarnings(cluster, names), options))) return
     const outcomes: TopicOutcome[] = []
     const enlarged =
       partitions === undefined
@@ -144,6 +145,20 @@ export async function alter(names: readonly string[], options: AlterOptions): Pr
     const result = partitions === undefined ? '' : `: ${counted(partitions, 'partition')}`
     await showOutcomes(cluster, options, outcomes, undefined, ({ name }) => `Topic ${printable(name)} altered${result}`)
   })
+}
+
+/** A check that fails says nothing: the change itself reports a missing topic, and most topics are no queues. */
+async function limitWarnings(cluster: Cluster, names: readonly string[]) {
+  const { limitWarningsOf } = await import('../../client/jobs/index.ts')
+  const findAll = (brief: Cluster) =>
+    Promise.all(
+      names.map((name) =>
+        limitWarningsOf(brief, name).catch((error: unknown) =>
+          error instanceof RookeryError ? [] : Promise.reject(error),
+        ),
+      ),
+    )
+  return (await cluster.withTimeout(3000, findAll)).flat().map((text) => ({ text, isLoss: false }))
 }
 
 export interface DeleteOptions extends TopicsOptions {

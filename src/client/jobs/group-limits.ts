@@ -69,18 +69,41 @@ export async function setGroupLimits(cluster: Cluster, groupId: string, topic: s
 
 /** Another group of the topic that has limits and no worker, as after a rename. Only those that this user may see count. */
 export async function findIdleLimitedGroup(cluster: Cluster, topic: string, ownGroupId: string) {
-  const groupIds = new Set([...(await shareGroupsOf(cluster, topic)), ...(await rememberedGroupsOf(cluster, topic))])
-  groupIds.delete(ownGroupId)
-  for (const groupId of groupIds) {
-    try {
-      const { rate, running } = groupLimitsOf(await groupSettingsOf(cluster, groupId)).limits
-      if ((rate ?? running) !== null && (await describeMembership(cluster, groupId)).members.length === 0)
-        return groupId
-    } catch (error) {
-      if (!isPermissionFault(error)) throw error
-    }
+  for (const groupId of (await limitsInTopic(cluster, topic)).keys()) {
+    if (groupId === ownGroupId) continue
+    if ((await describeMembership(cluster, groupId).catch(unlessDenied))?.members.length === 0) return groupId
   }
   return undefined
+}
+
+/** Says what further partitions do to the limits of a topic's groups. Only the groups that this user may see count. */
+export async function limitWarningsOf(cluster: Cluster, topic: string): Promise<string[]> {
+  const warnings: string[] = []
+  for (const [groupId, { running }] of await limitsInTopic(cluster, topic)) {
+    const keys =
+      running === 1 ? '. Keys move too, so two jobs of one key can run at once until the present jobs have ended' : ''
+    warnings.push(
+      `The limits of group ${groupId} apply to each partition of ${topic}, so more partitions raise them${keys}`,
+    )
+  }
+  return warnings
+}
+
+/** By group, also for those that have had no worker yet. */
+async function limitsInTopic(cluster: Cluster, topic: string): Promise<Map<string, GroupLimits>> {
+  const found = new Map<string, GroupLimits>()
+  for (const groupId of new Set([
+    ...(await shareGroupsOf(cluster, topic)),
+    ...(await rememberedGroupsOf(cluster, topic)),
+  ])) {
+    const { limits } = groupLimitsOf((await groupSettingsOf(cluster, groupId).catch(unlessDenied)) ?? new Map())
+    if ((limits.rate ?? limits.running) !== null) found.set(groupId, limits)
+  }
+  return found
+}
+
+function unlessDenied(error: unknown): undefined {
+  if (!isPermissionFault(error)) throw error
 }
 
 /** From fresh metadata. A topic that is gone has none. */

@@ -265,7 +265,8 @@ function retryRecordOf(
     key: content.key,
     value: content.value,
     headers: withHeaders(filterHeaders(content.headers, isOwn), added),
-    partition,
+    // Partitions may have been added since. Only a job from `add` is known to have got its own by the hash of its key.
+    ...((content.key === null || job.id === null) && { partition }),
   }
 }
 

@@ -2,6 +2,10 @@
  * A worker's jobs outlive their leader. Say that Ann runs job 7, and its leader stops. The handler goes on, and the job's
  * lock waits here. Ann's session with the next leader claims it, and acknowledges it there. That leader waits for the claim,
  * because Ann is on the partition's roster (`coordinators/share/roster.ts`). So she claims every partition, also without a job.
+ *
+ * Under a limit of one running job, Ann must give job 7 up before any leader hands out job 8. So she counts her lock from the
+ * sending of its last confirmed renewal, and ends it a little early, whether or not her connection seems sound. The leader
+ * counts from the receipt, and a new one waits for a whole lock.
  */
 
 import type { Time, Timer } from '../../../foundation/platform/index.ts'
@@ -45,11 +49,17 @@ interface Entry {
   lockDurationMs: number
   /** Set without a holder, while there are locks and several brokers. */
   expiry: Timer | undefined
+  /** With `exclusiveLockMs`, it ends the job that runs. */
+  guard: Timer | undefined
+  /** A probe has shown that no leader can free a job before this time. */
+  safeUntilMs: number
   /** Set without a holder, once the worker stops and the handlers of the partition have ended. */
   stopTimer: Timer | undefined
 }
 
 const cutOffText = 'The worker has not reached a leader in time, and may be cut off from one'
+/** With `exclusiveLockMs`, a handler has this part of the lock to heed its signal. */
+const abortShare = 0.1
 /** A stop waits this long for a leader to take the worker off its roster. It covers a failover, and not a cluster that is gone. */
 const maxStopWaitMs = 3000
 /** A job whose outcome is not sent runs again. So the stop then outlasts a broker's restart too. */
@@ -57,6 +67,8 @@ const maxOutcomeWaitMs = 10_000
 
 /** The partitions that a worker has claimed, with their locks. All keys are those of `keyOf`. */
 export class Claims {
+  /** The duration of a lock, if the last response has said that the group runs one job at a time in each partition. */
+  exclusiveLockMs: number | undefined
   readonly #options: ClaimsOptions
   readonly #entries = new Map<string, Entry>()
   /** Set until the end of the next probe of the brokers. */
@@ -111,7 +123,7 @@ export class Claims {
     partition: SharePartition,
     holder: ClaimHolder,
     sent: Claim,
-    answer: ClaimRefusals & { readonly leaderEpoch: number; readonly lockDurationMs: number },
+    answer: ClaimRefusals & { readonly leaderEpoch: number; readonly lockDurationMs: number; readonly sinceMs: number },
   ): PartitionLocks | undefined {
     const entry = this.#entries.get(key) ?? this.#add(key, partition, sent.leaderEpoch)
     if (entry.holder !== undefined || entry.leaderEpoch !== sent.leaderEpoch) return undefined
@@ -120,9 +132,23 @@ export class Claims {
     entry.leaderId = holder.brokerId
     entry.leaderEpoch = answer.leaderEpoch
     entry.lockDurationMs = answer.lockDurationMs
-    entry.locks.onClaimed(answer, this.#options.time.clock.monotonic(), answer.lockDurationMs)
+    entry.locks.onClaimed(answer, answer.sinceMs, answer.lockDurationMs)
+    this.guard(key)
     this.#options.onChange()
     return entry.locks
+  }
+
+  /** With `exclusiveLockMs`, gives up the partition's jobs just before their locks expire. Call it after each response. */
+  guard(key: string): void {
+    const [entry, lockDurationMs] = [this.#entries.get(key), this.exclusiveLockMs]
+    if (lockDurationMs === undefined || entry === undefined || !entry.locks.isRunning) return
+    entry.guard?.cancel()
+    const { clock, timers } = this.#options.time
+    const endMs = Math.max(entry.locks.firstExpiryMs, entry.safeUntilMs) - abortShare * lockDurationMs
+    const leftMs = endMs - clock.monotonic()
+    // A response may have been so long on its way that its job must not even begin.
+    if (leftMs < 1) entry.locks.loseAll(cutOffText)
+    else entry.guard = timers.set(leftMs, () => this.guard(key))
   }
 
   /**
@@ -135,7 +161,7 @@ export class Claims {
     const { time, reach } = this.#options
     entry.holder = undefined
     entry.locks.dropGaps()
-    if (!entry.locks.isEmpty && !reach.isSoleBroker) {
+    if (!entry.locks.isEmpty && (!reach.isSoleBroker || this.exclusiveLockMs !== undefined)) {
       this.#expireIn(key, entry, entry.locks.firstExpiryMs - time.clock.monotonic())
       this.#planProbe()
     }
@@ -159,9 +185,14 @@ export class Claims {
     // A lock is renewed after a third of its duration. A pause and a probe then take half of what is left.
     const pauseMs = expiring().reduce((ms, [, entry]) => Math.min(ms, entry.lockDurationMs / 6), claimRetryMs)
     const probe = async () => {
+      const startMs = time.clock.monotonic()
       const reaches = expiring().length === 0 ? new Map() : await reach.probe(pauseMs)
-      for (const [key, entry] of expiring())
-        if (rulesOutOtherLeader(reaches, entry.leaderId)) this.#expireIn(key, entry, entry.lockDurationMs)
+      for (const [key, entry] of expiring()) {
+        if (!rulesOutOtherLeader(reaches, entry.leaderId)) continue
+        this.#expireIn(key, entry, entry.lockDurationMs)
+        // The lock at a leader that runs goes on expiring until the claim has reached it.
+        if (reaches.get(entry.leaderId ?? -1) !== 'answers') entry.safeUntilMs = startMs + entry.lockDurationMs
+      }
       this.#stopProbing()
       this.#planProbe()
     }
@@ -212,6 +243,8 @@ export class Claims {
       leaderId: undefined,
       lockDurationMs: 0,
       expiry: undefined,
+      guard: undefined,
+      safeUntilMs: 0,
       stopTimer: undefined,
     }
     this.#entries.set(key, entry)
@@ -221,7 +254,9 @@ export class Claims {
 
 function cancelTimers(entry: Entry): void {
   entry.expiry?.cancel()
+  entry.guard?.cancel()
   entry.stopTimer?.cancel()
+  entry.guard = undefined
   entry.expiry = undefined
   entry.stopTimer = undefined
 }

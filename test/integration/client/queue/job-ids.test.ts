@@ -491,7 +491,7 @@ describe('an error names the cause and the remedy', () => {
         () => openQueue({ ...target, track: { for: '1 day' } as never }),
         "track.for must be milliseconds above 0, or a duration such as '24h', got '1 day'",
       ],
-      [() => plain.pause(undefined as never), 'group must be the id of a share group'],
+      [() => plain.pause(''), 'group must be the id of a share group'],
       [() => plain.setLimits('workers', { rate: 0 }), 'or null to remove the limit, got 0'],
       [() => plain.setLimits('workers', { concurrency: 1 } as never), 'did you mean running?'],
       [() => plain.setLimits('workers', {}), 'setLimits needs rate or running'],

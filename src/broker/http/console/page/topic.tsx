@@ -165,7 +165,7 @@ function AddPartitions({ topic, shown }: { topic: string; shown: Answers['topic'
       </div>
       <p class="notice warn">
         Partitions cannot be removed. Most keys move to another partition, so a key's new messages may be read before
-        its old ones.
+        its old ones. A queue's limits apply to each partition, so they rise, and two jobs of one key may run at once.
       </p>
     </Confirm>
   )

@@ -122,6 +122,7 @@ test.each([
   const value = Buffer.from(`0000${'00'.repeat(36)}02${batch}${retry}00`, 'hex')
   expect(shareRecordCodec.decode(key, value)?.value?.stateBatches).toEqual([
     {
+      clearedUntilMs: 0,
       firstOffset: 7,
       lastOffset: 7,
       deliveryState: 0,
