@@ -1,16 +1,19 @@
 import { GroupLimits } from '../../../../../src/broker/coordinators/share/group-limits.ts'
+import { type Range, rangeOf } from '../../../../../src/broker/coordinators/share/offset-window.ts'
+import { SharePartition } from '../../../../../src/broker/coordinators/share/share-partition.ts'
 import { LeadershipProofs } from '../../../../../src/broker/replication/index.ts'
 import { KeepReasons } from '../../../../../src/broker/retention/index.ts'
 import { ChangeRequests } from '../../../../../src/broker/schedule/change-requests.ts'
 import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
 import { ScheduleLog } from '../../../../../src/broker/schedule/schedule-log.ts'
+import { Claims } from '../../../../../src/client/engine/share/claims.ts'
 import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
 import { JobLists } from '../../../../../src/client/queue/job-lists.ts'
 import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
 import { type Change, type JobTerms, keptKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
-import { replacing } from '../../../simulator/cluster/replacing.ts'
+import { replacing, together } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
 
 const isKind = (key: Buffer, kind: string) => key.toString('latin1', 1).startsWith(`${kind}:`)
@@ -25,7 +28,31 @@ const reviving = (vary: (terms: JobTerms) => Partial<JobTerms>) =>
     change.kind === 'revive' ? { ...change, terms: { ...change.terms, ...vary(change.terms) } } : change,
   )
 
+/** The leader names the jobs that wait, and ends them only when their ids have been freed. */
+function freeingFirst() {
+  const named = new WeakMap<SharePartition, Range[]>()
+  return together(
+    replacing(SharePartition, 'clear', (clear, [ranges, state, untilMs], partition) => {
+      if (state !== 'available') return clear(ranges, state, untilMs)
+      const tail = { firstOffset: partition.endOffset, lastOffset: ranges.at(-1)?.lastOffset ?? -1 }
+      if (tail.firstOffset <= tail.lastOffset)
+        named.set(partition, [{ ...rangeOf(tail, 'available', 0), deadlineMs: untilMs }])
+      return 0
+    }),
+    replacing(SharePartition, 'cleared', (partition) => named.get(partition) ?? []),
+    replacing(SharePartition, 'releaseCleared', (release, [ranges, count], partition) => {
+      if (ranges.length > 0 && named.delete(partition)) for (const each of ranges) partition.skip(each)
+      return release(ranges, count)
+    }),
+  )
+}
+
 export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
+  'clear frees the ids before it ends the jobs': { install: freeingFirst, property: 'a job runs or is cleared' },
+  'a worker that is cut off keeps its job beyond its lock': {
+    install: () => replacing(Claims, 'guard', () => undefined),
+    property: 'one job at a time',
+  },
   'a hold counts although its job has freed it': {
     install: () => replacing(PendingRecords, 'has', (has, [key]) => !isKind(key, 'free') && has(key)),
     property: 'no job is dropped unless its id was held',

@@ -28,6 +28,10 @@ describe('jobs that are addressed by their id', { timeout }, () => {
       trims: 1,
       heldPasses: 1,
       heldOnFullDisk: 1,
+      sweptJobs: 1,
+      refusedClears: 1,
+      deletedGroups: 1,
+      keyedAborts: 1,
     }
     await expectSeedsPass(['job-ids'], { seeds: scaled(10), least })
   })
