@@ -1,4 +1,4 @@
-/** Clears a queue of tracked, unique jobs in each state, and does the same with BullMQ's `clean` if that is installed. */
+/** Clears a queue of tracked, unique jobs in each state and one of plain jobs, and does the same with BullMQ's `clean` if that is installed. */
 import { openQueue, work } from '../../src/queue.ts'
 import { until } from '../../test/support/condition.ts'
 import { temporaryFolder } from '../../test/support/temporary-folder.ts'
@@ -7,23 +7,25 @@ import { requireRival } from '../jobs/rival-servers.ts'
 import type { Figures } from '../report/rows.ts'
 import { value } from './calls.ts'
 
-export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
-type State = (typeof clearedStates)[number]
+/** By the name of a row and of its queue: the state of the jobs. */
+export const clearedQueues = { plain: 'waiting', waiting: 'waiting', scheduled: 'scheduled', failed: 'failed' } as const
+export type ClearedQueue = keyof typeof clearedQueues
+type State = (typeof clearedQueues)[ClearedQueue]
 
 const timeoutMs = 900_000
 const dayMs = 86_400_000
 const concurrency = 500
 
-/** Fills a queue that is named after the state, as its group is. Its worker is stopped afterwards. */
-export async function fillToClear(bootstrapServers: string, state: State, jobCount: number): Promise<void> {
-  const target = { bootstrapServers, topic: state, timeoutMs }
-  await using queue = await openQueue({ ...target, track: { group: state, for: '24h' } })
-  await using _worker = await work({ ...target, group: state, concurrency, onError() {} }, (job) => job.reject('Down'))
+/** Its worker is stopped afterwards. */
+export async function fillToClear(bootstrapServers: string, topic: ClearedQueue, jobCount: number): Promise<void> {
+  const [target, state] = [{ bootstrapServers, topic, timeoutMs }, clearedQueues[topic]]
+  await using queue = await openQueue(topic === 'plain' ? target : { ...target, track: { for: '24h' } })
+  await using _worker = await work({ ...target, concurrency, onError() {} }, (job) => job.reject('Down'))
   await queue.add(value)
   await until(async () => (await queue.counts()).failed === 1, 'the group has begun', timeoutMs)
   await queue.clear('failed')
-  if (state !== 'failed') await queue.pause(state)
-  const options = { unique: { for: '24h' }, delay: state === 'scheduled' ? dayMs : 0 }
+  if (state !== 'failed') await queue.pause()
+  const options = topic === 'plain' ? {} : { unique: { for: '24h' }, delay: state === 'scheduled' ? dayMs : 0 }
   await inParts(jobCount, (ids) => queue.addMany(ids.map((id) => ({ value, id, ...options }))))
   await until(async () => (await queue.counts())[state]! >= jobCount, `all jobs are ${state}`, timeoutMs)
 }

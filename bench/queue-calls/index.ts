@@ -8,9 +8,11 @@ import type { Figures } from '../report/rows.ts'
 import { megabyte } from '../rig/machine.ts'
 import { MeteredCluster } from '../rig/metered-cluster.ts'
 import { calls, commands, group, routesOf, topic, track, value } from './calls.ts'
-import { cleanInBullmq, clearedStates, fillToClear } from './clearing.ts'
+import { type ClearedQueue, cleanInBullmq, clearedQueues, fillToClear } from './clearing.ts'
 
-const jobCounts = [100_000, 1000]
+const jobCounts = [1_000_000, 100_000, 1000]
+/** A larger column has only the rows `clear`, and runs only if `--columns` names it. */
+const maxUsualCount = 100_000
 /** A partition locks only a few thousand jobs at a time, so this state does not grow. */
 const runningCount = 500
 const timeoutMs = 900_000
@@ -21,7 +23,7 @@ const timeoutMs = 900_000
  * The queue has 1,000 or 100,000 jobs of 1 kB in each of the states done, failed, waiting and scheduled. A figure that grows with
  * them shows a call that reads or keeps jobs which it does not return.
  *
- * The rows `clear` have a queue of their own for each state, with as many tracked, unique jobs. BullMQ's `clean` runs beside them
+ * The rows `clear` have a queue of their own for each state, with as many tracked, unique jobs, and one of plain jobs that wait. BullMQ's `clean` runs beside them
  * if `scripts/install-rivals.sh` has installed it.
  *
  * Each other call runs twice in a new process, and "kB held" is what that still has afterwards, with the last result. The figures of a
@@ -31,9 +33,11 @@ export async function run({ rows = '', columns = '', results }: Context): Promis
   const isChosen = (name: string, choice: string) => choice.split('|').some((text) => name.includes(text))
   for (const jobCount of jobCounts) {
     const column = `${jobCount.toLocaleString('en')} jobs`
-    if (!isChosen(column, columns)) continue
+    if (!isChosen(column, columns) || (jobCount > maxUsualCount && !columns.includes('1,000,000'))) continue
     const [httpPort] = await freePorts(1)
-    await using node = await MeteredCluster.rookery({ args: ['--http-port', `${httpPort}`] })
+    await using node = await MeteredCluster.rookery({
+      args: ['--http-port', `${httpPort}`, '--override', 'schedule.max.kept=10000000'],
+    })
     const address = `127.0.0.1:${node.port}`
     const measure = async (name: string, action: () => Promise<Figures>) => {
       if (!isChosen(name, rows)) return
@@ -42,14 +46,14 @@ export async function run({ rows = '', columns = '', results }: Context): Promis
       const { cpuSeconds, rssBytes } = await node.end()
       results.add(name, column, { ...figures, 'ms node': 1000 * cpuSeconds, 'MB node': rssBytes / megabyte })
     }
-    for (const state of clearedStates.filter((each) => isChosen(`clear ${each}`, rows))) {
-      await fillToClear(address, state, jobCount)
-      const args = [address, state, `${jobCount}`]
-      await measure(`clear ${state}`, () => runMetered(join(import.meta.dirname, 'clearer.ts'), args))
+    for (const [name, state] of Object.entries(clearedQueues).filter(([each]) => isChosen(`clear ${each}`, rows))) {
+      await fillToClear(address, name as ClearedQueue, jobCount)
+      const args = [address, name, state, `${jobCount}`]
+      await measure(`clear ${name}`, () => runMetered(join(import.meta.dirname, 'clearer.ts'), args))
       const rival = await cleanInBullmq(state, jobCount)
-      if (rival !== undefined) results.add(`clear ${state}, BullMQ`, column, rival)
+      if (rival !== undefined) results.add(`clear ${name}, BullMQ`, column, rival)
     }
-    if (rows.split('|').every((text) => text.startsWith('clear'))) continue
+    if (jobCount > maxUsualCount || rows.split('|').every((text) => text.startsWith('clear'))) continue
     await using filled = await fillQueue(address, jobCount)
     const measureCommand = (line: string) =>
       measure(`queues ${line}`, () => runMetered(rookeryMain, ['queues', ...line.split(' '), '-b', address]))
