@@ -118,7 +118,7 @@ export { describeRescue, findRescueWarnings } from './admin/rescue.ts'
 export { findRetentionHolders } from './admin/retention-holders.ts'
 export { alterShareOffsets, fetchShareOffsets, type ShareOffset } from './admin/share-offsets.ts'
 export { describeTiering, type TieringDescription } from './admin/tiering.ts'
-export { groupsOfTopic, rememberedGroupsOf, shareGroupsOf } from './admin/topic-groups.ts'
+export { groupsOfTopic, listedShareGroupsOf, rememberedGroupsOf, shareGroupsOf } from './admin/topic-groups.ts'
 export { readersOf } from './admin/topic-readers.ts'
 export {
   createPartitions,

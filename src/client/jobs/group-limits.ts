@@ -10,8 +10,7 @@ import {
   fetchShareOffsets,
   groupSettingsOf,
   isPermissionFault,
-  rememberedGroupsOf,
-  shareGroupsOf,
+  listedShareGroupsOf,
 } from '../engine/index.ts'
 import { hasJobIds } from './job-ids-level.ts'
 
@@ -92,10 +91,7 @@ export async function limitWarningsOf(cluster: Cluster, topic: string): Promise<
 /** By group, also for those that have had no worker yet. */
 async function limitsInTopic(cluster: Cluster, topic: string): Promise<Map<string, GroupLimits>> {
   const found = new Map<string, GroupLimits>()
-  for (const groupId of new Set([
-    ...(await shareGroupsOf(cluster, topic)),
-    ...(await rememberedGroupsOf(cluster, topic)),
-  ])) {
+  for (const groupId of await listedShareGroupsOf(cluster, topic, { withRemembered: true })) {
     const { limits } = groupLimitsOf((await groupSettingsOf(cluster, groupId).catch(unlessDenied)) ?? new Map())
     if ((limits.rate ?? limits.running) !== null) found.set(groupId, limits)
   }

@@ -10,6 +10,7 @@ import {
   fetchShareOffsets,
   isMissingApi,
   isPermissionFault,
+  listedShareGroupsOf,
   shareGroupsOf,
 } from '../engine/index.ts'
 
@@ -63,9 +64,9 @@ export class GroupNameChecks {
     const check = this.#checks.getOrInsert(groupId, { atMs: Number.NEGATIVE_INFINITY, isWrong: false })
     if (clock.monotonic() - check.atMs > maxCheckAgeMs) {
       check.atMs = clock.monotonic()
-      const checking = groupNameProblem(this.#cluster, this.#topic, groupId).then(
-        (problem) => {
-          check.isWrong = problem !== undefined
+      const checking = this.#check(groupId).then(
+        (isWrong) => {
+          check.isWrong = isWrong
         },
         (error: unknown) => (error instanceof RookeryError ? undefined : Promise.reject(error)),
       )
@@ -73,5 +74,12 @@ export class GroupNameChecks {
     }
     await check.ended
     return check.isWrong
+  }
+
+  /** The listing comes first, because a producer need not be allowed to describe the group, and each denial is logged. */
+  async #check(groupId: string): Promise<boolean> {
+    const readers = await listedShareGroupsOf(this.#cluster, this.#topic)
+    if (readers.size === 0 || readers.has(groupId)) return false
+    return (await groupNameProblem(this.#cluster, this.#topic, groupId)) !== undefined
   }
 }

@@ -35,6 +35,17 @@ export async function shareGroupsOf(cluster: Cluster, topic: string): Promise<st
     : await readersAmong(cluster, topic, () => listAllGroups(cluster, undefined, filter))
 }
 
+/**
+ * For advice, which may miss a group whose coordinator is moving. It asks nothing that a user may be denied, and so leaves no
+ * line in the broker's log. With `withRemembered` it includes the groups of `rememberedGroupsOf`.
+ */
+export async function listedShareGroupsOf(cluster: Cluster, topic: string, { withRemembered = false } = {}) {
+  const filter = { topic, type: 'share' }
+  const readers = await readersAmong(cluster, topic, () => listGroups(cluster, filter))
+  const others = withRemembered ? await cluster.retrying(() => listGroups(cluster, { ...filter, state: 'Dead' })) : []
+  return new Set([...readers, ...others.map(({ groupId }) => groupId)])
+}
+
 /** The share groups that a topic remembers: those whose state there was deleted, and those that were given limits for it. */
 export async function rememberedGroupsOf(cluster: Cluster, topic: string): Promise<string[]> {
   const idOf = ({ groupId }: GroupListing) => groupId
