@@ -19,7 +19,7 @@ const concurrency = 500
 /** Its worker is stopped afterwards. */
 export async function fillToClear(bootstrapServers: string, topic: ClearedQueue, jobCount: number): Promise<void> {
   const [target, state] = [{ bootstrapServers, topic, timeoutMs }, clearedQueues[topic]]
-  await using queue = await openQueue(topic === 'plain' ? target : { ...target, track: { for: '24h' } })
+  await using queue = await (topic === 'plain' ? openQueue(target) : openQueue({ ...target, track: { for: '24h' } }))
   await using _worker = await work({ ...target, concurrency, onError() {} }, (job) => job.reject('Down'))
   await queue.add(value)
   await until(async () => (await queue.counts()).failed === 1, 'the group has begun', timeoutMs)

@@ -64,7 +64,7 @@ async function check(cluster: Cluster, cuts: readonly Cut[], action: string, for
         ? suggested`rookery queues clear ${topic} waiting --topic ${topic}`
         : suggested`rookery queues clear ${groupId} waiting`
     throw new UsageError(
-      `${topic} is a queue with unfinished jobs. ${action} would leave their ids held, and their states as waiting. End them with Clear in the console, or with \`${command}\`. To accept that, run \`rookery ${forced}\` with --force`,
+      `${topic} is a queue with unfinished jobs. ${action} would leave their ids held, and their states as waiting. End them with \`${command}\`. To leave the ids held, run the command ${forced} with --force`,
     )
   }
 }

@@ -95,7 +95,7 @@ export async function requireClearable(
   const others = readers.filter((each) => each.groupId !== ownId).map((each) => each.groupId)
   if (others.length > 0) {
     const remedy =
-      'Delete those that are no longer used. `rookery groups reset-offsets` with --force skips the jobs for one group, but leaves their ids held'
+      'Delete those that are no longer used. Skipping the jobs of one group with `rookery groups reset-offsets` would leave their ids held'
     throw new UsageError(
       `${topic} is not cleared, because other groups would lose its jobs too: ${others.join(', ')}. ${remedy}`,
     )

@@ -11,7 +11,7 @@ export async function seesAllGroups(cluster: Cluster): Promise<boolean> {
 }
 
 /** A broker that does not tell the operations sends a negative number. */
-export function allows(operations: number, operation: Acl['operation']): boolean {
+function allows(operations: number, operation: Acl['operation']): boolean {
   return operations < 0 || (operations & (1 << aclCodes.operation[operation])) !== 0
 }
 
