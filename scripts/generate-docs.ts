@@ -41,6 +41,13 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   },
   'docs/reference/benchmarks.md': measured('rates', 'jobs', 'start'),
   'docs/reference/commands.md': { commands },
+  'docs/reference/errors.md': {
+    connection: errorCodes('ConnectionErrorCodes'),
+    send: errorCodes('SendErrorCodes'),
+    consumer: errorCodes('ConsumerErrorCodes'),
+    queue: errorCodes('QueueErrorCodes'),
+    worker: errorCodes('WorkerErrorCodes'),
+  },
   'docs/reference/node-consumer.md': {
     'consume-options': members('Option', '../client/api/consume-types.ts', 'ConsumeOptions'),
     'consumer-members': members('Member of the consumer', '../client/api/consume-types.ts', 'Consumer'),
@@ -97,6 +104,10 @@ function members(title: string, file: string, name: string): () => string {
     })
     return table([title, 'Meaning'], rows)
   }
+}
+
+function errorCodes(name: string): () => string {
+  return members('Code', '../foundation/base/client-error-codes.ts', name)
 }
 
 function apis(): string {

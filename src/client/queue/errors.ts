@@ -1,12 +1,12 @@
-import { RookeryError } from '../../foundation/base/index.ts'
+import { type QueueErrorCode, RookeryError } from '../../foundation/base/index.ts'
 import { describeForPrograms } from '../engine/index.ts'
 
 /** A problem of a queue or a worker, as opposed to an exception of a handler. */
 export class QueueError extends RookeryError {
   /** `CONFIG_INVALID`, `LOCK_LOST` and the like, or the name of the broker's error: `GROUP_AUTHORIZATION_FAILED`. */
-  readonly code: string
+  readonly code: QueueErrorCode
 
-  constructor(code: string, message: string, options?: { cause?: unknown }) {
+  constructor(code: QueueErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options)
     this.code = code
   }

@@ -2,6 +2,7 @@
  * The parts of `client/engine/` that its users see. They lie here so that the declarations of the small package need not
  * include those of the whole engine.
  */
+import type { ClientErrorCode } from './client-error-codes.ts'
 import { RookeryError } from './errors.ts'
 
 /** The connection options of `rookery/client` and `rookery/queue`. */
@@ -47,11 +48,15 @@ type SaslOptions =
 /** A problem of the client, as opposed to an exception of the application's code. */
 export class ClientError extends RookeryError {
   /** `CONFIG_INVALID`, `CLIENT_CLOSED` and the like, or the name of the broker's error: `TOPIC_AUTHORIZATION_FAILED`. */
-  readonly code: string
+  readonly code: ClientErrorCode
   /** Set for a failed send or transaction. False only if its records are surely not stored, and never will be. */
   readonly mayBeStored: boolean | undefined
 
-  constructor(code: string, message: string, options?: { cause?: unknown; mayBeStored?: boolean | undefined }) {
+  constructor(
+    code: ClientErrorCode,
+    message: string,
+    options?: { cause?: unknown; mayBeStored?: boolean | undefined },
+  ) {
     super(message, options)
     this.code = code
     this.mayBeStored = options?.mayBeStored
