@@ -91,7 +91,7 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
     ],
     property: /a record stays for its retention: .* of imported/,
     needs: ['old-records'],
-    seed: 1,
+    seed: 102,
   },
   'start-of-a-group': {
     edits: [
@@ -103,7 +103,7 @@ export const staleFixes: Readonly<Record<string, SwarmFix>> = {
     ],
     property: /a group reads a partition that was empty at its start/,
     needs: ['latest-groups'],
-    seed: 1,
+    seed: 48,
   },
   'offset-of-a-deleted-topic': {
     edits: [{ file: 'src/broker/node/services/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
