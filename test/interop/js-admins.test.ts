@@ -150,7 +150,8 @@ describe('the admin client of kafkajs', () => {
     },
     setOffsets: async () => {
       await moveOffsets()
-      expect(await committed('kafkajs-set')).toEqual({ 0: 2 })
+      // It joins the group to commit, and the second partition is empty then.
+      await expect.poll(() => committed('kafkajs-set')).toEqual({ 0: 2, 1: 0 })
     },
     resetOffsets: async () => {
       await moveOffsets()
