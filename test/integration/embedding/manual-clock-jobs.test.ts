@@ -140,7 +140,8 @@ test('a record does not expire early because the clock is ahead of its client', 
   await using broker = await startBroker({ topics: ['mail'], clock: { startAt: Date.now() + 1000 * dayMs } })
   await using queue = await openQueue({ bootstrapServers: broker.brokers, topic: 'mail' })
   await queue.add('invoice')
-  await broker.clock.advance(6 * dayMs)
+  // A queue without a group holds its jobs for 30 days beyond the retention.
+  await broker.clock.advance(36 * dayMs)
   expect(await broker.records('mail')).toHaveLength(1)
   await broker.clock.advance(2 * dayMs)
   expect(await broker.records('mail')).toHaveLength(0)
