@@ -19,7 +19,6 @@ const { ConfigResourceTypes, Kafka, logLevel } = kafkajs
 const manual = readFileSync(join(import.meta.dirname, '../../docs/guarantees.md'), 'utf8')
 const offsetsTopic = '__consumer_offsets'
 const timeoutMs = 120_000
-const eightDaysAgo = () => `${Date.now() - 8 * 86_400_000}`
 const entriesOf = (settings: Settings) => Object.entries(settings).map(([name, value]) => ({ name, value: `${value}` }))
 
 type System = 'Kafka' | 'Rookery'
@@ -134,8 +133,8 @@ class Node implements AsyncDisposable {
   /** Resolves when retention has twice emptied a topic that is younger than all others. */
   async passRetention(name: string): Promise<void> {
     for (const topic of [`${name}-first`, `${name}-second`]) {
-      await this.create(topic)
-      await this.send(topic, 1, { timestamp: eightDaysAgo() })
+      await this.create(topic, 1, { 'retention.ms': 1 })
+      await this.send(topic, 1)
       await this.untilOffsets(topic, ([offsets]) => offsets!.low === '1')
     }
   }
@@ -201,14 +200,14 @@ const withLibrdkafka =
     )
 
 /** A member of the topic's group reads until it has a fresh record of each of `partitions`, commits and leaves. */
-async function visit(node: Node, topic: string, { open = withKafkajs(), partitions = [0], timestamp = '' } = {}) {
+async function visit(node: Node, topic: string, { open = withKafkajs(), partitions = [0] } = {}) {
   const reader = await open(node, topic)
   try {
     for (const partition of partitions) {
       const marks: string[] = []
       const hasPassed = async () => {
         if (marks.some((mark) => reader.values().includes(mark)) || reader.hasFailed()) return true
-        marks.push(...(await node.send(topic, 1, { partition, ...(timestamp && { timestamp }) }).catch(() => [])))
+        marks.push(...(await node.send(topic, 1, { partition }).catch(() => [])))
         return false
       }
       await until(hasPassed, `the group has reached the end of ${topic}`, timeoutMs, 500)
@@ -290,7 +289,10 @@ const omitted =
   (settings: Settings): Trap =>
   async (node, topic) => {
     await node.create(topic, 1, settings)
-    const sent = await node.send(topic, 20, { timestamp: eightDaysAgo() })
+    // They expire in a moment by the default. Older ones would count as imported, and stay in Rookery for that reason.
+    const expiryMs = Date.now() + 5000
+    const sent = await node.send(topic, 20, { timestamp: `${expiryMs - 7 * 86_400_000}` })
+    await until(() => Date.now() > expiryMs, 'the records are 7 days old', timeoutMs)
     await node.replaceSettings(topic, { 'max.message.bytes': 2_000_000 })
     await node.passRetention(topic)
     return hasAll(await visit(node, topic, { open: withKafkajs({ fromBeginning: true }) }), sent)
@@ -348,13 +350,26 @@ const traps: Record<string, Trap> = {
     await node.passRetention(topic)
     return hasAll(await visit(node, topic, { open: withKafkajs({ fromBeginning: true }) }), await sending)
   },
+  async "Last month's events are imported with their own timestamps"(node, topic) {
+    await node.create(topic)
+    const sent = await node.send(topic, 20, { timestamp: `${Date.now() - 30 * 86_400_000}` })
+    await node.passRetention(topic)
+    return hasAll(await visit(node, topic, { open: withKafkajs({ fromBeginning: true }) }), sent)
+  },
+  async 'A group starts on an empty topic, commits one partition, and restarts'(node, topic) {
+    await node.create(topic, 2)
+    await visit(node, topic)
+    const sent = await node.send(topic, 10, { partition: 1 })
+    return hasAll(await visit(node, topic, { partitions: [1] }), sent)
+  },
   async 'A group is away for 8 days'(node) {
     const { brokers } = await node.admin((admin) => admin.describeCluster())
     const minutes = await node.setting(ConfigResourceTypes.BROKER, `${brokers[0]!.nodeId}`, 'offsets.retention.minutes')
     return Number(minutes) > 8 * 24 * 60
   },
-  async 'A group has committed only some of its partitions'(node, topic) {
+  async 'A group has committed only some of its partitions, and the others had records before it'(node, topic) {
     await node.create(topic, 2)
+    await node.send(topic, 1, { partition: 1 })
     await visit(node, topic)
     const sent = await node.send(topic, 10, { partition: 1 })
     return hasAll(await visit(node, topic, { partitions: [1] }), sent)
@@ -366,10 +381,13 @@ const traps: Record<string, Trap> = {
   },
   async "Retention passes a stopped group's offset, and newer records follow"(node, topic) {
     await node.create(topic, 1, { 'retention.ms': -1 })
-    await visit(node, topic, { timestamp: eightDaysAgo() })
-    await node.send(topic, 1, { timestamp: eightDaysAgo() })
-    await node.replaceSettings(topic, { 'retention.ms': 604_800_000 })
+    await visit(node, topic)
+    await node.send(topic, 1)
+    await node.replaceSettings(topic, { 'retention.ms': 1 })
     await node.untilOffsets(topic, ([offsets]) => offsets!.low === offsets!.high)
+    await node.replaceSettings(topic, { 'retention.ms': 604_800_000 })
+    const isLong = async () => (await node.setting(ConfigResourceTypes.TOPIC, topic, 'retention.ms')) !== '1'
+    await until(isLong, 'the retention is long again', timeoutMs)
     const sent = await node.send(topic, 20)
     return hasAll(await visit(node, topic), sent)
   },
