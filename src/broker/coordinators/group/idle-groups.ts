@@ -40,7 +40,11 @@ export class IdleGroups {
   excess(effects: Effects): Group[] | undefined {
     const maxBytes = Math.floor(this.#limit.maxBytes())
     if (this.#sizeBytes <= maxBytes) return undefined
-    this.#found.sort((left, right) => left.use - right.use || left.sinceMs - right.sinceMs)
+    // A group that is too large by itself must go in any case, and the others may fit without it.
+    const fits = ({ countedBytes }: Group) => Number(countedBytes <= maxBytes)
+    this.#found.sort(
+      (left, right) => fits(left.group) - fits(right.group) || left.use - right.use || left.sinceMs - right.sinceMs,
+    )
     let count = 0
     for (let leftBytes = this.#sizeBytes; leftBytes > maxBytes && count < this.#found.length; count++)
       leftBytes -= this.#found[count]!.group.countedBytes

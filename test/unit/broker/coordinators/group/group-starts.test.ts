@@ -238,3 +238,15 @@ test('a commit of many partitions of a wide topic fits into one batch', async ()
   await commit([...new Array(5000).keys()])
   expect(await afterRestart()).toEqual([...new Array(5000).fill(7), ...new Array(15_000).fill(0)])
 })
+
+test('an offset does not expire back to 0 while the group has others in the topic', async () => {
+  const checkMs = defaultConfig.offsetsRetentionCheckIntervalMs
+  await join()
+  await commit([0, 2], { retentionTimeMs: 1000 })
+  await commit([1], { retentionTimeMs: 1.5 * checkMs })
+  await leave()
+  await time.advance(checkMs)
+  expect(await offsets()).toEqual([7, 7, -1])
+  await time.advance(checkMs)
+  expect(await offsets()).toEqual([-1, -1, -1])
+})

@@ -106,3 +106,12 @@ test('a group with more offsets than one batch of tombstones expires whole', () 
   bench.advance(7 * dayMs + hourMs)
   expect(groupIds()).toEqual([])
 })
+
+test('a group that is too large by itself takes no other group with it', () => {
+  const { bench, limit, run, groupIds } = setUp()
+  run('one-off')
+  limit.bytes = 4 * bench.machine.sizeBytes
+  bench.commit({ groupId: 'wide', metadata: 'm'.repeat(4000) })
+  bench.advance(8 * dayMs)
+  expect(groupIds()).toEqual(['one-off'])
+})
