@@ -503,8 +503,10 @@ export class LocalLog implements PartitionLog {
 
   ageStartOf(newestMs: number, lastWriteMs: number): number {
     const { lateWrites, platform } = this.#environment
-    // A time in the future is from a wrong clock, and must not make every write a late one.
-    const writtenMs = Math.min(lastWriteMs, platform.clock.now())
+    const nowMs = platform.clock.now()
+    // A time in the future is from a wrong clock. One far ahead would keep this segment, and all behind it, until that time.
+    if (lastWriteMs - nowMs > this.#config.retentionMs) return newestMs
+    const writtenMs = Math.min(lastWriteMs, nowMs)
     return lateWrites.isLate(this.#config, newestMs, writtenMs) ? writtenMs : newestMs
   }
 

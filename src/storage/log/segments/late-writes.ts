@@ -6,6 +6,10 @@
  * twice the data.
  */
 import type { TopicConfig } from '../../../foundation/config/index.ts'
+import type { Segment } from './segment.ts'
+
+/** The part of its retention that a late write may lose in a segment with ordinary records. Less would take more segments. */
+const maxLostShare = 1 / 8
 
 export class LateWrites {
   readonly #marginMs: number
@@ -21,5 +25,16 @@ export class LateWrites {
   /** A compacted topic has no late writes, because each cleaning writes its segments again. */
   isLate({ cleanupPolicy, retentionMs }: TopicConfig, timestamp: number, writtenMs: number): boolean {
     return cleanupPolicy.delete && !cleanupPolicy.compact && writtenMs - timestamp > retentionMs + this.#marginMs
+  }
+
+  /**
+   * True if a late write needs a new segment, because it would expire too soon with the ordinary records of `active`.
+   * Their age must have passed on this replica. A new one would otherwise roll at each late batch that it copies.
+   */
+  wouldExpireEarlyIn(active: Segment, config: TopicConfig, nowMs: number): boolean {
+    const { knownLargestTimestamp: newestMs, createdMs, hasNewAppends } = active
+    const maxAgeMs = Math.max(config.retentionMs * maxLostShare, this.#marginMs)
+    if (hasNewAppends && nowMs - createdMs <= maxAgeMs) return false
+    return nowMs - newestMs > maxAgeMs && !this.isLate(config, newestMs, nowMs)
   }
 }

@@ -54,9 +54,9 @@ export class RollPolicy {
     if (active.sizeBytes === 0) return false
     const nowMs = this.#platform.clock.now()
     if (active.ageMs(nowMs, view.headerTimestamp) > this.#maxAgeMs) return true
+    if (!this.#lateWrites.isLate(this.#config, view.headerTimestamp, nowMs)) return false
     // Each late write renews its segment, and its timestamps may never advance.
-    return (
-      nowMs - active.createdMs > this.#maxAgeMs && this.#lateWrites.isLate(this.#config, view.headerTimestamp, nowMs)
-    )
+    if (nowMs - active.createdMs > this.#maxAgeMs) return true
+    return this.#lateWrites.wouldExpireEarlyIn(active, this.#config, nowMs)
   }
 }

@@ -452,13 +452,23 @@ export class Segment {
     return Math.max((await this.largestTimestamp()).timestamp, this.timestampCheck.largestTimestamp)
   }
 
+  /** As `largestTimestamp`, without reading the index: NaN until that was read. */
+  get knownLargestTimestamp(): number {
+    return this.#largestTimestamp
+  }
+
+  /** True after an append since the log was opened. */
+  get hasNewAppends(): boolean {
+    return !Number.isNaN(this.#appendedMs)
+  }
+
   noteAppendTime(): void {
     this.#appendedMs = this.#files.platform.clock.now()
   }
 
   /** The time of the last write. The file's own time lacks bytes that are only in the journal, and ignores a manual clock. */
   async modifiedMs(): Promise<number> {
-    if (!Number.isNaN(this.#appendedMs)) return this.#appendedMs
+    if (this.hasNewAppends) return this.#appendedMs
     return (await this.#files.platform.files.stat(this.log.path))?.modifiedMs ?? this.createdMs
   }
 

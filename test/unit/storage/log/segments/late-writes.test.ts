@@ -91,3 +91,28 @@ test('a time of writing in the future makes no write a late one', async () => {
   const timestamp = now() - hourMs
   expect(log.ageStartOf(timestamp, now() + 100 * hourMs)).toBe(timestamp)
 })
+
+test('a segment that was written under a clock far ahead expires, also if the first checks were missed', async () => {
+  const { log, now } = await setUp()
+  const timestamp = now() - 2 * hourMs
+  expect(log.ageStartOf(timestamp, now() + 100 * hourMs)).toBe(timestamp)
+  // A clock that was set back a little still knows a late write.
+  expect(log.ageStartOf(timestamp, now() + minuteMs)).toBe(now())
+})
+
+test.for([false, true])('a late write does not go with an earlier record (restart: %s)', async (restarts) => {
+  const stage = await setUp()
+  await stage.write(stage.now())
+  await stage.startAfter(58 * minuteMs)
+  if (restarts) await stage.restart()
+  await stage.write(stage.now() - 2 * hourMs)
+  expect(await stage.startAfter(59 * minuteMs)).toBe(1)
+  expect(await stage.startAfter(2 * minuteMs)).toBe(2)
+})
+
+test('a copy of old and late records in turn stays one segment', async () => {
+  const stage = await setUp()
+  for (const ageMs of [50 * minuteMs, 2 * hourMs, 40 * minuteMs, 2 * hourMs]) await stage.write(stage.now() - ageMs)
+  expect(await stage.startAfter(15 * minuteMs)).toBe(0)
+  expect(await stage.startAfter(6 * minuteMs)).toBe(4)
+})
