@@ -11,7 +11,7 @@ import {
   planReset,
   shiftedReset,
 } from '../../client/engine/index.ts'
-import { requireNoSkippedJobs, requireRenamable } from '../../client/jobs/index.ts'
+import { requireNoSkippedJobs, requireNotAhead, requireRenamable } from '../../client/jobs/index.ts'
 import { counted, isTimeInSeconds, suggested } from '../../foundation/base/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
@@ -76,7 +76,10 @@ export async function copyOffsets(source: string, target: string, options: CopyO
     // A consumer group that exists already takes the offsets as commits.
     const { type, state } = await describeMembership(cluster, target)
     const asShareGroup = (type === 'share' || state === 'Dead') && (await isShareGroup(cluster, source))
-    if (asShareGroup) await requireRenamable(cluster, source, [...new Set(copies.map(({ topic }) => topic))])
+    if (asShareGroup) {
+      await requireRenamable(cluster, source, [...new Set(copies.map(({ topic }) => topic))])
+      await requireNotAhead(cluster, target, copies)
+    }
     await showAndCommit(cluster, target, copies, { ...options, asShareGroup })
     if (asShareGroup && options.execute)
       note(
@@ -92,7 +95,9 @@ async function showAndCommit(
   options: CopyOptions & Pick<ResetOptions, 'shiftBy'> & { readonly asShareGroup?: boolean },
 ): Promise<void> {
   const executed = options.execute === true
-  if (options.force !== true) await requireNoSkippedJobs(cluster, groupId, offsets)
+  // Where the target of a rename has not begun, it passes only jobs that the old group has finished.
+  const moves = options.asShareGroup ? offsets.filter(({ committedOffset }) => committedOffset !== null) : offsets
+  if (options.force !== true) await requireNoSkippedJobs(cluster, groupId, moves)
   if (executed) await applyReset(cluster, groupId, offsets, { ...options, isShift: options.shiftBy !== undefined })
   await show(options, { groupId, executed, offsets }, () =>
     table(

@@ -1,7 +1,13 @@
 /** A queue's group is renamed by copying its start offsets. That is right only if those say all about its progress. */
 import { nameText, partitionName, UsageError } from '../../foundation/base/index.ts'
 import { jobHeaders, parseJobTerms, parseRetryMark, scheduleSuffix } from '../../foundation/jobs/index.ts'
-import { type Cluster, describeMembership, type FetchedRecord, fetchShareOffsets } from '../engine/index.ts'
+import {
+  type Cluster,
+  describeMembership,
+  type FetchedRecord,
+  fetchShareOffsets,
+  type OffsetReset,
+} from '../engine/index.ts'
 import { headerOf, rangesOf, readRanges } from './queue-records.ts'
 import { scheduleSettingsOf } from './queues.ts'
 
@@ -37,4 +43,22 @@ export async function requireRenamable(cluster: Cluster, groupId: string, topics
         `${topic} has unfinished jobs that are tracked or were retried, and their headers name it. ${remedy}`,
       )
   }
+}
+
+/** Throws `UsageError` if the copies would take the target back behind jobs that it has finished, as when a rename is repeated. */
+export async function requireNotAhead(
+  cluster: Cluster,
+  targetId: string,
+  copies: readonly OffsetReset[],
+): Promise<void> {
+  const begun = copies.filter(({ committedOffset }) => committedOffset !== null)
+  if (begun.length === 0) return
+  const lags = new Map((await fetchShareOffsets(cluster, targetId)).map((each) => [partitionName(each), each.lag]))
+  const ahead = begun.find(
+    (copy) => copy.committedOffset! > copy.newOffset || (lags.get(partitionName(copy)) ?? copy.lag) < copy.lag,
+  )
+  if (ahead === undefined) return
+  throw new UsageError(
+    `Nothing is copied, because group ${nameText(targetId)} has finished later jobs in ${partitionName(ahead)}, which would run again. To move it back on purpose, use \`rookery groups reset-offsets\``,
+  )
 }

@@ -80,7 +80,7 @@ export class GroupStart {
       if (deleted !== undefined)
         throw fromRequired(`Group ${deleted.groupId} was deleted, and ${topic} still has records that it had finished`)
       if (other === undefined) continue
-      const copy = suggested`rookery groups copy-offsets ${other.groupId} ${group} --execute`
+      const copy = suggested`rookery groups copy-offsets ${other.groupId} ${group} --topic ${topic} --execute`
       const rename = `If that is the same queue, pass group: '${other.groupId}', or stop its workers and run \`${copy}\`. `
       throw fromRequired(
         `Group ${group} is new to ${topic}, which still has records that group ${other.groupId} has finished`,

@@ -193,7 +193,26 @@ test("groups copy-offsets renames a queue's group, and the new worker runs only 
   await worker.stop()
   await queue.add('waits')
   expect(await copy()).toMatchObject({ code: 0, stderr: expect.stringContaining('groups delete mailers') })
-  await using _renamed = await work(emails(broker), (job) => values.push(job.json()))
+  await using renamed = await work(emails(broker), (job) => values.push(job.json()))
   await broker.waitForQueue('emails', 'emails', longWait)
   expect(values).toEqual(['done', 'waits'])
+  // A deployment may run the command a second time.
+  await renamed.stop()
+  expect(await copy()).toMatchObject({ code: 2, stderr: expect.stringContaining('emails has finished later jobs') })
+})
+
+test("groups copy-offsets copies a queue's topics one at a time, also if they have unique jobs", async () => {
+  await using broker = await startBroker({ topics: ['emails', 'letters'] })
+  await using queue = await openQueue(emails(broker))
+  const ran = Promise.withResolvers<void>()
+  await using worker = await work({ ...mailers(broker), topic: ['emails', 'letters'] }, () => ran.resolve())
+  await queue.add('done', { id: 'welcome', unique: { for: '1h' } })
+  await ran.promise
+  await broker.waitForQueue('mailers', 'emails', longWait)
+  await worker.stop()
+  await run(broker, 'groups', 'reset-offsets', 'mailers', '--topic', 'letters', '--to', 'beginning', '--execute')
+  for (const topic of ['letters', 'emails']) {
+    const copied = await run(broker, 'groups', 'copy-offsets', 'mailers', 'senders', '--topic', topic, '--execute')
+    expect(copied, topic).toMatchObject({ code: 0 })
+  }
 })

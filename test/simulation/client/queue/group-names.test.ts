@@ -94,7 +94,7 @@ test('a renamed worker is refused before and after the old group is deleted', as
   const { run, cluster, queue, start, workOff } = await setUpTracked({ nodes: 3 })
   await run(queue.add('fails')).then(() => workOff(reject))
   await expect(start(succeed, unnamed)).rejects.toThrow(
-    "pass group: 'workers', or stop its workers and run `rookery groups copy-offsets workers jobs --execute`",
+    "pass group: 'workers', or stop its workers and run `rookery groups copy-offsets workers jobs --topic jobs --execute`",
   )
   await run(deleteGroup(cluster, 'workers'))
   await expect(start(succeed, unnamed)).rejects.toThrow('Group workers was deleted')
