@@ -10,6 +10,7 @@ import {
   isMissingApi,
   isPermissionFault,
   isShareGroup,
+  RequestRefusedError,
   shareGroupsOf,
 } from '../engine/index.ts'
 import { askLeaders } from './job-surveys.ts'
@@ -55,9 +56,14 @@ async function check(cluster: Cluster, cuts: readonly Cut[], action: string, for
   const names = new Set((await cluster.allTopics()).map(({ name }) => name))
   for (const [topic, own] of Map.groupBy(cuts, (each) => each.topic)) {
     if (!names.has(topic) || !names.has(topic + scheduleSuffix)) continue
-    const groupId = await findUnfinished(cluster, topic, own, onlyGroup).catch((error: unknown) =>
-      isPermissionFault(error) || isMissingApi(error) ? undefined : Promise.reject(error),
-    )
+    const groupId = await findUnfinished(cluster, topic, own, onlyGroup).catch((cause: unknown) => {
+      if (isPermissionFault(cause) || isMissingApi(cause)) return undefined
+      if (!(cause instanceof RequestRefusedError)) throw cause
+      throw new UsageError(
+        `${topic} is a queue, and may have unfinished jobs, whose ids would stay held. ${cause.message}. To go on without this check, run the command ${forced} with --force`,
+        { cause },
+      )
+    })
     if (groupId === undefined) continue
     const command =
       groupId === null

@@ -49,7 +49,7 @@ const served = new WeakMap<BrokerConnection, Readonly<Record<Ability, boolean>>>
 
 const refusals = {
   changesJobs: 'Its leader cannot change a job. This call needs Rookery',
-  clearsJobs: 'Its leader cannot clear jobs. This call needs brokers of Rookery 0.16 or later',
+  clearsJobs: 'A broker cannot clear jobs. This call needs brokers of Rookery 0.16 or later',
 }
 type Ability = keyof typeof refusals
 
@@ -124,8 +124,7 @@ export function callLeader<Response extends { readonly errorCode: number; readon
     const calling = async () => {
       // The broker may hold the request for a moment, and other requests must not wait behind it.
       const leader = await cluster.broker(leaderId, 'changes')
-      if (!(served.get(leader) ?? (await askServed(leader)))[ability])
-        throw new RequestRefusedError(`Topic ${topic}`, ErrorCode.UNSUPPORTED_VERSION, refusals[ability])
+      if (!(served.get(leader) ?? (await askServed(leader)))[ability]) throw unservedError(topic, ability)
       return await call(leader)
     }
     const response = await cluster.unlessReplaced(leaderId, { partitions: [{ topic, partition }] }, calling())
@@ -133,6 +132,16 @@ export function callLeader<Response extends { readonly errorCode: number; readon
     expectNoError(`Topic ${topic}`, response.errorCode, response.errorMessage)
     return response
   })
+}
+
+/** Throws unless a broker, which need not lead the topic, knows the state of cleared jobs. */
+export async function requireClearing(cluster: Cluster, nodeId: number, topic: string): Promise<void> {
+  const { clearsJobs } = await cluster.retrying(async () => await askServed(await cluster.broker(nodeId)))
+  if (!clearsJobs) throw unservedError(topic, 'clearsJobs')
+}
+
+function unservedError(topic: string, ability: Ability): RequestRefusedError {
+  return new RequestRefusedError(`Topic ${topic}`, ErrorCode.UNSUPPORTED_VERSION, refusals[ability])
 }
 
 async function askServed(leader: BrokerConnection) {

@@ -39,7 +39,7 @@ import { deletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
 import { releaseJob, releaseToken, termsJobOf } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
-import { callLeader, LeaderChanges } from './leader-changes.ts'
+import { callLeader, LeaderChanges, requireClearing } from './leader-changes.ts'
 import { headerOf, rangesOf, readRanges } from './queue-records.ts'
 import { type QueueSurvey, scheduleSettingsOf } from './queues.ts'
 
@@ -88,7 +88,7 @@ export async function requireClearable(
   { groupId, topic }: ClearedQueue,
   state: 'waiting' | 'scheduled',
 ): Promise<ClearedQueue> {
-  const { readers, problem } = await readersOf(cluster, topic)
+  const { readers, problem, mayBeOld } = await readersOf(cluster, topic)
   if (problem !== undefined)
     throw new UsageError(`${topic} is not cleared, because another group may read it. ${problem}`)
   const ownId = groupId ?? readers.find(({ type }) => type === 'share')?.groupId ?? null
@@ -104,6 +104,8 @@ export async function requireClearable(
   if ((await scheduleSettingsOf(cluster, topic)) !== undefined)
     await new LeaderChanges(cluster, { topic: topic + scheduleSuffix, partition: 0 }).ask({ kind: 'due', jobs: [] })
   const { read, unread } = await partitionsByState(cluster, queue)
+  // A share coordinator of 0.15 stores cleared jobs as finished, so after a failover nobody would free their ids.
+  if (read.length > 0) for (const nodeId of mayBeOld) await requireClearing(cluster, nodeId, topic)
   await Promise.all(read.map((partition) => askToClear(cluster, queue, partition, {})))
   const ranges = state === 'waiting' && unread.length > 0 ? await rangesOf(cluster, topic) : []
   if (
@@ -117,11 +119,12 @@ export async function requireClearable(
 
 /** Holds and delayed jobs belong to the topic, and so to all these groups. With a `problem`, there may be more. */
 async function readersOf(cluster: Cluster, topic: string) {
-  const readers = await groupsOfTopic(cluster, topic)
+  const mayBeOld = new Set<number>()
+  const readers = await groupsOfTopic(cluster, topic, (nodeId) => mayBeOld.add(nodeId))
   const [problem] = (await seesAllGroups(cluster))
     ? lagProblemsOf(readers)
     : ['This user lacks DESCRIBE on the cluster, which `rookery acls add` grants']
-  return { readers, problem }
+  return { readers, problem, mayBeOld }
 }
 
 async function partitionsOf(cluster: Cluster, topic: string): Promise<TopicPartition[]> {

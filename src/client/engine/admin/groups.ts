@@ -45,6 +45,8 @@ export interface GroupFilter {
   readonly state?: string
   /** Kafka and 0.15 ignore it. `topic-groups.ts` allows for that. */
   readonly topic?: string
+  /** Gets each broker that has not applied `topic`. */
+  readonly onUnfiltered?: ((nodeId: number) => void) | undefined
 }
 
 /** One broker's word on the partitions of `__consumer_offsets`. Only Rookery gives it, from 0.15 on. */
@@ -124,6 +126,7 @@ async function groupsOf(
       coverages?.push({ partitionCount, listedPartitions })
       const listed = groups.map((group) => listingOf(group, coordinatorId))
       if (isOfTopic) return listed.map((group) => ({ ...group, isOfTopic }))
+      filter.onUnfiltered?.(coordinatorId)
       return connection.serves(apis.ListGroups, versionWithStates) ? listed : await withStates(connection, listed)
     }
     await retryState.wait(new RequestRefusedError('Groups', errorCode))

@@ -5,7 +5,7 @@ import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { listAtCoordinators } from './coordinator-listing.ts'
 import { type GroupLag, groupLags } from './group-lags.ts'
-import { type GroupListing, listAllGroups, listGroups } from './groups.ts'
+import { type GroupFilter, type GroupListing, listAllGroups, listGroups } from './groups.ts'
 import { askShareOffsets } from './share-offsets.ts'
 
 const groupsPerRequest = 500
@@ -13,9 +13,13 @@ const groupsPerRequest = 500
 const shareStateTopic = '__share_group_state'
 
 /** The groups of any type with offsets in a topic. It misses none, so one that could not be read is included, with its `problem`. */
-export function groupsOfTopic(cluster: Cluster, topic: string): Promise<(GroupListing & Pick<GroupLag, 'problem'>)[]> {
+export function groupsOfTopic(
+  cluster: Cluster,
+  topic: string,
+  onUnfiltered?: GroupFilter['onUnfiltered'],
+): Promise<(GroupListing & Pick<GroupLag, 'problem'>)[]> {
   return cluster.retrying(async () => {
-    const listed = await listAllGroups(cluster, undefined, { topic })
+    const listed = await listAllGroups(cluster, undefined, { topic, onUnfiltered })
     const unfiltered = listed.filter(({ isOfTopic }) => !isOfTopic)
     const lags = await groupLags(cluster, unfiltered, undefined, topic)
     return [

@@ -2,8 +2,9 @@ import { expect, test } from 'vitest'
 import { CoordinatorRuntime } from '../../../../src/broker/coordinators/runtime/runtime.ts'
 import { PartitionLeader } from '../../../../src/broker/coordinators/share/partition-leader.ts'
 import { SharePartition } from '../../../../src/broker/coordinators/share/share-partition.ts'
-import { alterConfigs, commitOffsets, fetchShareOffsets } from '../../../../src/client/engine/index.ts'
-import { requireNoUnfinishedJobs } from '../../../../src/client/jobs/index.ts'
+import { BrokerConnection } from '../../../../src/client/engine/connection.ts'
+import { alterConfigs, commitOffsets, createTopics, fetchShareOffsets } from '../../../../src/client/engine/index.ts'
+import { requireNoJobsInTopics, requireNoUnfinishedJobs } from '../../../../src/client/jobs/index.ts'
 import { LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { workOn } from '../../../../src/client/queue/worker.ts'
@@ -207,4 +208,33 @@ test('while the groups have no coordinator, a queue is not taken for one that no
   }
   await workOff(() => undefined)
   expect(values()).toEqual(['done', 'waits'])
+})
+
+test('clear refuses beside a broker of 0.15 that leads no partition of the queue, but may store its state', {
+  tags: 'long',
+}, async () => {
+  const { run, site, queue, workOff } = await setUpTracked({ nodes: 3 })
+  await workOff(() => undefined)
+  await run(queue.add('waits'))
+  const { leader } = site.servers[0]!.image!.topics.byName('jobs')!.partitions[0]!
+  const oldHost = site.servers[leader % 3]!.host.name
+  using _ = replacing(BrokerConnection, 'call', async (call, [api, body, options], { address }) => {
+    if (address.host !== oldHost) return await call(api, body, options)
+    const response = await call(api, api.name === 'ListGroups' ? { ...body, topicFilter: null } : body, options)
+    return { ...response, clearsJobs: false }
+  })
+  await expect(run(queue.clear('waiting'))).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  expect(await run(queue.counts())).toMatchObject({ waiting: 1 })
+})
+
+test('the deletion of a queue with an offline partition names --force', { tags: 'long' }, async () => {
+  const { run, simulation, site, platform, target, cluster } = await setUpTracked({ nodes: 3 })
+  await run(createTopics(cluster, [{ name: 'solo', partitions: 3, replicationFactor: 1, configs: {} }]))
+  await simulation.runFor(500)
+  const queue = await run(openQueueOn(platform, { ...target, topic: 'solo' }))
+  await run(queue.addMany(jobsOf(1))).then(() => simulation.runFor(1000))
+  const { leader } = site.servers[0]!.image!.topics.byName('solo.scheduled')!.partitions[0]!
+  site.servers[leader % 3]!.end(true)
+  await simulation.runFor(15_000)
+  await expect(run(requireNoJobsInTopics(cluster, ['solo']))).rejects.toThrow(/no leader.* --force/)
 })
