@@ -19,16 +19,29 @@ export async function limitGroup(cluster: Cluster, topic: string, given: string 
   const problem = await groupNameProblem(cluster, topic, given, { mayBeNew: limits.newGroup === true })
   const advice =
     "Pass the name of the workers' group first. For a second group before its first worker, add newGroup: true"
-  if (problem !== undefined) throw invalid([`setLimits: ${problem}. ${advice}`])
+  const isRemoval = !limits.rate && !limits.running
+  // Limits outlast their group, and `LIMITS_UNUSED` asks for their removal.
+  if (problem !== undefined && !(isRemoval && (await mayBeLimited(cluster, groupId))))
+    throw invalid([`setLimits: ${problem}. ${advice}`])
   await setGroupLimits(cluster, groupId, topic, limits)
-  if (limits.rate || limits.running) await markAsQueues(cluster, [topic], groupId)
+  if (!isRemoval) await markAsQueues(cluster, [topic], groupId)
 }
 
 async function mayBePaused(cluster: Cluster, groupId: string): Promise<boolean> {
+  return (await controlsOf(cluster, groupId))?.isPaused ?? true
+}
+
+async function mayBeLimited(cluster: Cluster, groupId: string): Promise<boolean> {
+  const limits = (await controlsOf(cluster, groupId))?.limits
+  return limits === undefined || (limits.rate ?? limits.running) !== null
+}
+
+/** Undefined if this user may not read the group's settings. */
+async function controlsOf(cluster: Cluster, groupId: string) {
   try {
-    return groupLimitsOf(await groupSettingsOf(cluster, groupId)).isPaused
+    return groupLimitsOf(await groupSettingsOf(cluster, groupId))
   } catch (error) {
-    if (isPermissionFault(error)) return true
+    if (isPermissionFault(error)) return undefined
     throw error
   }
 }

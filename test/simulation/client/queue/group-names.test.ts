@@ -85,6 +85,10 @@ test('a worker without limits is told of a group that has limits and no worker',
   await run(queue.setLimits('limited', { running: 1 }))
   await workOff(succeed)
   expect(errors.splice(0)).toMatchObject([{ code: 'LIMITS_UNUSED', message: expect.stringContaining('limited has') }])
+  // The report's advice must work, although that group does not read the topic.
+  await run(queue.setLimits('limited', { running: null }))
+  await expect(run(queue.setLimits('limited', { running: null }))).rejects.toMatchObject(invalid('does not read'))
+  await run(queue.setLimits('limited', { running: 1, newGroup: true }))
   await start(succeed, { group: 'limited' })
   await workOff(succeed)
   expect(errors).toEqual([])
