@@ -14,10 +14,7 @@ const hourMs = 3_600_000
 export const backlogRetentionMs = hourMs
 const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '200', 'min.cleanable.dirty.ratio': '0' }
 
-/**
- * The topics' settings. The jobs in `backlog` are older than its retention, so only their group holds them.
- * The records of `quiet` are imported with last month's timestamps.
- */
+/** The topics' settings. The jobs in `backlog` are older than its retention, so only their group holds them. */
 export const declaredTopics: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   in: {},
   out: {},
@@ -42,6 +39,8 @@ interface Connections {
 export class Application {
   /** True once a worker has reported JOBS_SKIPPED. */
   hasSkipped = false
+  /** The records of `quiet` get last month's timestamps. */
+  isImporting = false
   readonly #platform: Platform
   readonly #judge: Judge
   readonly #tell: (text: string) => void
@@ -155,7 +154,7 @@ export class Application {
     const judge = this.#judge
     const record = async (topic: string) => {
       const value = this.#valueOf(topic)
-      const timestamp = clock.now() - (topic === 'quiet' ? 30 * 24 * hourMs : 0)
+      const timestamp = clock.now() - (topic === 'quiet' && this.isImporting ? 30 * 24 * hourMs : 0)
       await client.send(topic, { key: value, value, timestamp })
       judge.onAcknowledged(value, { state: 'records', topic })
     }
