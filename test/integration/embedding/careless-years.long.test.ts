@@ -116,6 +116,8 @@ test('two careless years harm no other application, and one of three nodes can t
   const scripts = await Promise.all(clientIds.map((_, i) => connect(broker.bootstrapServers, () => clientIds[i]!)))
   await make.findCoordinators(shop)
   let monthlyOffset = -1
+  // Until its second run, the monthly job counts as one-off. Those last about 34 days, but a small heap's vary by more than 4.
+  if (runsPerDay < 1440) await surely(() => runGroup(shop, 'monthly', monthlyOffset))
   for (let day = 0; day < endDays; day++) {
     const nowMs = broker.clock.now()
     const produce = (client: KafkaClient, id: number, topic = stateTopic) =>
