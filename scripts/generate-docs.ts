@@ -92,7 +92,7 @@ function measured(...names: (keyof typeof benchParts)[]): Record<string, () => s
 function members(title: string, file: string, name: string): () => string {
   return () => {
     const source = readFileSync(join(import.meta.dirname, '../src/embedding', file), 'utf8')
-    const body = new RegExp(`^export interface ${name} .*\\n([\\s\\S]*?)^}`, 'm').exec(source)?.[1]
+    const body = new RegExp(`^(?:export )?interface ${name} .*\\n([\\s\\S]*?)^}`, 'm').exec(source)?.[1]
     if (body === undefined) throw new Error(`${file} has no interface ${name}`)
     // A member begins at an indent of two, and a method's parameters may take several lines.
     const member = /^(?: {2}\/\*\*([\s\S]*?)\*\/\n)? {2}(?:readonly )?(\w+)\??(?:<.*?>)?(?:\(([\s\S]*?)\): )?/gm

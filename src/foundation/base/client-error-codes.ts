@@ -1,6 +1,6 @@
 /** The codes of `ClientError` and `QueueError`. `npm run docs` makes docs/reference/errors.md of these comments. */
 
-export interface ConnectionErrorCodes {
+interface ConnectionErrorCodes {
   /** An option or a record cannot be used. */
   readonly CONFIG_INVALID: true
   /** TLS or the login failed. */
@@ -23,7 +23,7 @@ export interface ConnectionErrorCodes {
   readonly CLIENT_CLOSED: true
 }
 
-export interface SendErrorCodes {
+interface SendErrorCodes {
   /** The buffer is full, and [too many calls wait](node-client.md#send) for room. */
   readonly BUFFER_FULL: true
   /** The serializer threw, or its result cannot be used. */
@@ -38,7 +38,7 @@ export interface SendErrorCodes {
   readonly TRANSACTION_ENDED: true
 }
 
-export interface ConsumerErrorCodes {
+interface ConsumerErrorCodes {
   /** `consume` has no `from`, and [would skip records](node-consumer.md#partitions-without-an-offset). */
   readonly NO_OFFSET_FOR_PARTITION: true
   /** For `onError`: the group has offsets in the topic, but begins at the end of a partition that has records. */
@@ -65,7 +65,7 @@ export interface ConsumerErrorCodes {
   readonly COMMIT_FAILED: true
 }
 
-export interface QueueErrorCodes {
+interface QueueErrorCodes {
   /** The brokers lack [the feature level](upgrades.md#feature-levels) that the call needs, or are Apache Kafka. */
   readonly SCHEDULE_VERSION_TOO_LOW: true
   /** The leader changed during a change of a job, which may or may not have happened. Read the job's state, or repeat the call. */
@@ -86,7 +86,7 @@ export interface QueueErrorCodes {
   readonly QUEUE_CLOSED: true
 }
 
-export interface WorkerErrorCodes {
+interface WorkerErrorCodes {
   /** `work()` rejects: the group is new to a topic that has finished jobs, so [pass `from`](jobs.md#where-a-group-begins). */
   readonly FROM_REQUIRED: true
   /** With `from: 'latest'`, some partitions have no start offset after `timeoutMs`. Their new jobs may be skipped until they do. */
