@@ -1,6 +1,7 @@
 /** Clears a queue of tracked, unique jobs in each state and one of plain jobs, and does the same with BullMQ's `clean` if that is installed. */
 import { openQueue, work } from '../../src/queue.ts'
 import { until } from '../../test/support/condition.ts'
+import { rookeryMain, runProgram } from '../../test/support/processes/programs.ts'
 import { temporaryFolder } from '../../test/support/temporary-folder.ts'
 import { redis, startRedis } from '../jobs/redis.ts'
 import { requireRival } from '../jobs/rival-servers.ts'
@@ -20,6 +21,12 @@ const concurrency = 500
 export async function fillToClear(bootstrapServers: string, topic: ClearedQueue, jobCount: number): Promise<void> {
   const [target, state] = [{ bootstrapServers, topic, timeoutMs }, clearedQueues[topic]]
   await using queue = await (topic === 'plain' ? openQueue(target) : openQueue({ ...target, track: { for: '24h' } }))
+  // A million tracked, unique jobs have more kept records than a schedule topic takes by default.
+  const limit = ['configs', 'alter', 'topic', `${topic}.scheduled`, '--set', 'schedule.max.kept=10000000']
+  if (topic !== 'plain') {
+    const { exitCode, output } = await runProgram(process.execPath, [rookeryMain, ...limit, '-b', bootstrapServers])
+    if (exitCode !== 0) throw new Error(output)
+  }
   await using _worker = await work({ ...target, concurrency, onError() {} }, (job) => job.reject('Down'))
   await queue.add(value)
   await until(async () => (await queue.counts()).failed === 1, 'the group has begun', timeoutMs)

@@ -35,9 +35,7 @@ export async function run({ rows = '', columns = '', results }: Context): Promis
     const column = `${jobCount.toLocaleString('en')} jobs`
     if (!isChosen(column, columns) || (jobCount > maxUsualCount && !columns.includes('1,000,000'))) continue
     const [httpPort] = await freePorts(1)
-    await using node = await MeteredCluster.rookery({
-      args: ['--http-port', `${httpPort}`, '--override', 'schedule.max.kept=10000000'],
-    })
+    await using node = await MeteredCluster.rookery({ args: ['--http-port', `${httpPort}`] })
     const address = `127.0.0.1:${node.port}`
     const measure = async (name: string, action: () => Promise<Figures>) => {
       if (!isChosen(name, rows)) return
