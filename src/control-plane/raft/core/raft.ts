@@ -119,6 +119,8 @@ export class RaftCore {
   #role: Role = 'follower'
   #leaderId: NodeId | null = null
   #lostLeader: LostLeader | undefined
+  /** The leader that was last reported as crashed, until a leader is heard. Only `lostLeader` depends on it. */
+  #crashedId: NodeId | undefined
   /** Nodes to ask for the log, besides the known voters. */
   #contacts: readonly NodeId[] = []
 
@@ -191,9 +193,11 @@ export class RaftCore {
     return this.#leaderId
   }
 
-  /** Undefined until this node has given up a leader. */
+  /** Undefined until this node has given up a leader. The report of a crash may come after that, or not be acted on. */
   get lostLeader(): LostLeader | undefined {
-    return this.#lostLeader
+    const lost = this.#lostLeader
+    const isVague = lost?.cause === 'leader-silent' || lost?.cause === 'higher-term'
+    return isVague && lost.id === this.#crashedId ? { id: lost.id, cause: 'leader-crashed' } : lost
   }
 
   get votedFor(): NodeId | null {
@@ -355,6 +359,7 @@ export class RaftCore {
    * node's leader, or a recent hint was wrong. A live leader is unseated only if a majority gets the hint.
    */
   forgetLeader(leader: NodeId, cause: 'leader-crashed' | 'leader-silent' = 'leader-crashed'): void {
+    if (cause === 'leader-crashed' && leader === (this.#leaderId ?? this.#lostLeader?.id)) this.#crashedId = leader
     if (this.#role === 'leader' || this.#leaderId !== leader || this.#ticks < this.#hintsBelievedFromTick) return
     this.#setRole('follower', null, cause)
     this.#forgotten = { leader, term: this.#term }
@@ -650,6 +655,7 @@ export class RaftCore {
 
   #heardFromLeader(leader: NodeId): void {
     assert(this.#role !== 'leader', 'a term has one leader')
+    this.#crashedId = undefined
     this.#unansweredCampaigns = 0
     if (this.#forgotten !== undefined) {
       const wasAlive = this.#forgotten.leader === leader && this.#forgotten.term === this.#term

@@ -42,6 +42,16 @@ test.each<[string, (host: Host) => unknown]>([
   expect(causesOf(host)).toEqual([cause])
 })
 
+test('a crash is the cause also if its report is ignored, because an earlier one was wrong', () => {
+  const host = followerOfNode2()
+  host.core.forgetLeader(id(2), 'leader-silent')
+  host.receive(2, 'heartbeat')
+  host.core.forgetLeader(id(2), 'leader-crashed')
+  expect(host.core.leaderId).toBe(2)
+  host.tick(20)
+  expect(host.core.lostLeader).toEqual({ id: 2, cause: 'leader-crashed' })
+})
+
 test.each(['preVote', 'vote'] as const)('a refused %s has its reason', (type) => {
   const host = followerOfNode2()
   const refusalOf = (fields: object) => {
