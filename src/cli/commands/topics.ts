@@ -48,7 +48,9 @@ export async function list(patterns: readonly string[], options: ListOptions): P
         name,
         partitions: partitions.length,
         replicas: partitions[0]?.replicas.length ?? 0,
-        sizeBytes: totalBytes(partitions.map(({ partition }) => sizes.ofPartition({ topic: name, partition }))),
+        sizeBytes: totalBytes(
+          partitions.map(({ partition, isr }) => sizes.ofWholePartition({ topic: name, partition }, isr)),
+        ),
         ...(options.internal === true ? { internal: isInternal } : {}),
       }))
     await show(options, topics, () => {
@@ -214,7 +216,7 @@ export async function describe(patterns: readonly string[], options: DescribeOpt
       const isTiered = topic.partitions.some((each) => sizes.inStore(placeOf(each)) !== undefined)
       const partitions = topic.partitions.map((each) => ({
         ...each,
-        sizeBytes: sizes.ofPartition(placeOf(each)),
+        sizeBytes: sizes.ofWholePartition(placeOf(each), each.isr),
         ...(isTiered && { remoteSizeBytes: sizes.inStore(placeOf(each)) ?? null }),
       }))
       return {

@@ -1,4 +1,5 @@
-import type { OngoingReassignment } from '../../../../client/engine/index.ts'
+import { type OngoingReassignment, totalBytes } from '../../../../client/engine/index.ts'
+import { noLeader } from '../../../../control-plane/metadata/index.ts'
 import type { CallContext } from './call.ts'
 import { imageOf, isUp } from './image.ts'
 import type { Input } from './input.ts'
@@ -7,10 +8,10 @@ import { TopicSizes } from './usage.ts'
 interface Move extends OngoingReassignment {
   /** The size of one replica. */
   readonly bytes: number | null
-  /** Bytes that the new replicas have, and bytes that they need. */
-  readonly copiedBytes: number
-  readonly totalBytes: number
-  /** New replicas on brokers that are down. The move cannot end without them. */
+  /** Bytes that the new replicas have, and bytes that they need. Null if unknown. */
+  readonly copiedBytes: number | null
+  readonly totalBytes: number | null
+  /** The brokers that are down, and without which the move cannot end: new replicas, and the last complete ones. */
   readonly blockedBy: readonly number[]
 }
 
@@ -37,17 +38,21 @@ async function survey(context: CallContext): Promise<Reassignments> {
   })).sort((left, right) => (left.name < right.name ? -1 : 1))
   const sizes = await TopicSizes.measure(moving, context)
   const moves = moving.flatMap(({ name: topic, partitions }) =>
-    partitions.map(({ partition, replicas, addingReplicas: adding, removingReplicas: removing }) => ({
-      topic,
-      partition,
-      replicas,
-      adding,
-      removing,
-      bytes: sizes.ofPartition(topic, partition),
-      copiedBytes: adding.reduce<number>((sum, id) => sum + (sizes.on(topic, partition, id) ?? 0), 0),
-      totalBytes: adding.length * (sizes.ofPartition(topic, partition) ?? 0),
-      blockedBy: adding.filter((id) => !isUp(image, id)),
-    })),
+    partitions.map(({ partition, replicas, leader, isr, elr, addingReplicas: adding, removingReplicas: removing }) => {
+      const bytes = sizes.ofPartition(topic, partition)
+      const needed = new Set([...(leader === noLeader ? [...isr, ...elr] : []), ...adding])
+      return {
+        topic,
+        partition,
+        replicas,
+        adding,
+        removing,
+        bytes,
+        copiedBytes: totalBytes(adding.map((id) => sizes.on(topic, partition, id) ?? null)),
+        totalBytes: bytes === null ? null : adding.length * bytes,
+        blockedBy: [...needed].filter((id) => !isUp(image, id)),
+      }
+    }),
   )
   const rateOf = (broker: string) => image.configs.of('broker', broker).get('follower.replication.throttled.rate')
   const receivers = new Set(moves.flatMap(({ adding }) => adding))

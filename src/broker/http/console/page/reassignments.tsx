@@ -20,10 +20,8 @@ export function ReassignmentsScreen() {
               <Facts
                 facts={{
                   'Moving partitions': numberText(moves.length),
-                  Copied: sizeText(moves.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0)),
-                  'Left to copy': sizeText(
-                    moves.reduce((sum, move) => sum + Math.max(0, move.totalBytes - move.copiedBytes), 0),
-                  ),
+                  Copied: sumText(moves.map(({ copiedBytes }) => copiedBytes)),
+                  'Left to copy': sumText(moves.map(bytesLeft)),
                   Throttle: throttle === null ? 'None' : `${sizeText(throttle)}/s`,
                 }}
               />
@@ -52,19 +50,20 @@ export function ReassignmentsScreen() {
                   title: 'Size',
                   class: 'number minor',
                   value: ({ bytes }) => bytes,
-                  cell: ({ bytes }) => sizeText(bytes),
+                  cell: ({ bytes }) => sumText([bytes]),
                 },
                 {
                   title: 'Progress',
                   class: 'number',
-                  value: (move) => move.copiedBytes / (move.totalBytes || 1),
+                  value: ({ copiedBytes, totalBytes }) =>
+                    copiedBytes === null || totalBytes === null ? null : copiedBytes / (totalBytes || 1),
                   cell: progressOf,
                 },
               ]}
             />
             {moves.length > 0 && (
               <p class="muted">
-                <Prose text="`rookery reassign cancel` restores the original replicas." />
+                <Prose text="`rookery reassign cancel --all` cancels all moves, and restores the original replicas." />
               </p>
             )}
           </>
@@ -78,7 +77,16 @@ function without(replicas: readonly number[], others: readonly number[]): string
   return replicas.filter((id) => !others.includes(id)).join(', ')
 }
 
+function bytesLeft({ copiedBytes, totalBytes }: Move): number | null {
+  return copiedBytes === null || totalBytes === null ? null : Math.max(0, totalBytes - copiedBytes)
+}
+
+function sumText(sizes: readonly (number | null)[]): string {
+  return sizes.includes(null) ? 'Unknown' : sizeText(sizes.reduce((sum, bytes) => sum! + bytes!, 0))
+}
+
 function progressOf({ blockedBy, copiedBytes, totalBytes }: Move) {
   if (blockedBy.length > 0) return <Badge tone="bad">Node {blockedBy[0]} is down</Badge>
+  if (copiedBytes === null || totalBytes === null) return 'Unknown'
   return <Meter label="Copied" part={copiedBytes} whole={totalBytes} />
 }
