@@ -1,5 +1,11 @@
-import { type AclFilter, checkNewAcl, createAcls, listAcls } from '../../client/engine/admin/acls/index.ts'
-import { type Cluster, describeConfigs, maxChangesPerRequest } from '../../client/engine/index.ts'
+import {
+  type AclFilter,
+  checkNewAcl,
+  createAcls,
+  listAcls,
+  unknownUserText,
+} from '../../client/engine/admin/acls/index.ts'
+import { type Cluster, describeConfigs, listUsers, maxChangesPerRequest } from '../../client/engine/index.ts'
 import {
   aclNameText,
   aclPatternOf,
@@ -57,14 +63,24 @@ export async function add(options: AclOptions): Promise<void> {
   for (const acl of acls) checkNewAcl(acl, optionOf)
   await withCluster(options, async (cluster) => {
     const superUsers = deny === undefined ? [] : await superUsersIn(cluster)
-    for (const acl of acls) checkNewAcl(acl, optionOf, superUsers)
+    const users = await usersIn(cluster)
+    for (const acl of acls) checkNewAcl(acl, optionOf, superUsers, users)
     await createAcls(cluster, acls)
     await show(options, acls, () => `${aclTable(acls)}${counted(acls.length, 'ACL')} added\n`)
-    await noteSchedulesOfAcls(
-      cluster,
-      acls.filter(({ permission }) => permission === 'deny'),
-    )
+    const denials = acls.filter(({ permission }) => permission === 'deny')
+    // An Allow for a wrong name shows at the first use, but nothing shows that a Deny blocks nobody.
+    const warnings = users === undefined ? [] : denials.flatMap((acl) => unknownUserText(acl, users) ?? [])
+    for (const warning of new Set(warnings)) note(`rookery: ${warning}`)
+    await noteSchedulesOfAcls(cluster, denials)
   })
+}
+
+/** The users with a SCRAM password. Undefined if there are none, or this user may not ask. */
+async function usersIn(cluster: Cluster): Promise<ReadonlySet<string> | undefined> {
+  const users = await listUsers(cluster).catch((error: unknown) =>
+    error instanceof RookeryError ? [] : Promise.reject(error),
+  )
+  return users.length === 0 ? undefined : new Set(users.map(({ name }) => name))
 }
 
 /** Empty if the broker does not tell them, or this user may not ask. */

@@ -1,10 +1,11 @@
-import { checkNewAcl, createAcls, deleteAcls } from '../../../../client/engine/admin/acls/index.ts'
+import { checkNewAcl, createAcls, deleteAcls, unknownUserText } from '../../../../client/engine/admin/acls/index.ts'
 import type { Cluster } from '../../../../client/engine/index.ts'
 import { anonymous } from '../../../../control-plane/security/index.ts'
 import { dashed, UsageError } from '../../../../foundation/base/index.ts'
 import { superUsersOf } from '../../../../foundation/config/index.ts'
 import { type Acl, aclOperations } from '../../../../foundation/protocol/index.ts'
 import type { CallContext } from './call.ts'
+import { imageOf } from './image.ts'
 import type { Input } from './input.ts'
 import { requireAlterCluster, visitorOf } from './visitor.ts'
 
@@ -32,11 +33,14 @@ export async function changeAcls(input: Input, context: CallContext): Promise<ob
   return {}
 }
 
-/** Says why `changeAcls` would refuse the ACLs of `add`. */
-export async function previewAcls(input: Input, context: CallContext): Promise<{ readonly refusal: string | null }> {
+/** Says why `changeAcls` would refuse the ACLs of `add`, or that they name an unknown user. */
+export async function previewAcls(
+  input: Input,
+  context: CallContext,
+): Promise<{ readonly refusal: string | null; readonly warning?: string | undefined }> {
   try {
-    newAclsOf(input, context)
-    return { refusal: null }
+    const [acls, users] = [newAclsOf(input, context), knownUsers(context.node)]
+    return { refusal: null, warning: users && acls.flatMap((acl) => unknownUserText(acl, users) ?? [])[0] }
   } catch (error) {
     if (!(error instanceof UsageError)) throw error
     return { refusal: error.message }
@@ -45,8 +49,26 @@ export async function previewAcls(input: Input, context: CallContext): Promise<{
 
 function newAclsOf(input: Input, { node }: CallContext): Acl[] {
   const acls = aclsIn(input, 'add')
-  for (const acl of acls) checkNewAcl(acl, labelOf, superUsersOf(node.config.values))
+  const users = knownUsers(node)
+  for (const acl of acls) checkNewAcl(acl, labelOf, superUsersOf(node.config.values), users)
   return acls
+}
+
+/** All who can log in to this node. Undefined without logins, and if tokens or certificates can bring any name. */
+function knownUsers(node: CallContext['node']): ReadonlySet<string> | undefined {
+  const { listeners, listenerTls } = node.config
+  const mechanisms = [...(node.clientChecks?.authenticators.values() ?? [])].flatMap(({ config }) => [
+    ...config.mechanisms.values(),
+  ])
+  const takesCertificates = listeners.some(
+    ({ name, securityProtocol }) => securityProtocol === 'SSL' && listenerTls.get(name)?.config.clientAuth !== 'none',
+  )
+  if (mechanisms.length === 0 || takesCertificates || mechanisms.some(({ name }) => name === 'OAUTHBEARER'))
+    return undefined
+  return new Set([
+    ...mechanisms.flatMap((mechanism) => (mechanism.name === 'PLAIN' ? [...mechanism.passwords.keys()] : [])),
+    ...Array.from(imageOf(node).security.credentials.values(), ({ name }) => name),
+  ])
 }
 
 function aclsIn(input: Input, name: string): Acl[] {

@@ -168,7 +168,12 @@ export function AclDialog({ acls, edited }: Props & { edited?: Acl }) {
       {refusal ? (
         <Problem text={visible(refusal)} />
       ) : add.length + remove.length > 0 ? (
-        <Effects acls={acls} add={add} remove={remove} />
+        <Effects
+          acls={acls}
+          add={add}
+          remove={remove}
+          unknownUser={preview.isCurrent ? preview.data?.warning : undefined}
+        />
       ) : (
         <p class="muted">
           {wanted.length > 0
@@ -201,8 +206,13 @@ export function DeleteAclDialog({ acls, acl }: Props & { acl: Acl }) {
   )
 }
 
+interface EffectsProps extends Props, Record<'add' | 'remove', readonly Acl[]> {
+  /** The node's warning of a user that it does not know. */
+  readonly unknownUser?: string | undefined
+}
+
 /** The preview of a change, with the consequences that are easy to miss. */
-function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 'remove', readonly Acl[]>) {
+function Effects({ acls, add, remove, unknownUser }: EffectsProps) {
   const before = acls.rows ?? []
   const removedKeys = remove.map(aclKey)
   const after = [...before.filter((acl) => !removedKeys.includes(aclKey(acl))), ...add]
@@ -216,6 +226,7 @@ function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 're
   const fullDenial = after.find((other) => allowed.some((acl) => implies(other, { ...acl, permission: 'deny' })))
   const denial = fullDenial ?? after.find((other) => allowed.some((acl) => mayDeny(other, acl)))
   const warnings = [
+    unknownUser && visible(unknownUser.replace(/[^?]$/, '$&.')),
     denial &&
       `A Deny overrides an Allow, so this one ${fullDenial ? 'still blocks it' : 'may block it, or a part of it'}: ${aclText(denial)}.`,
     remaining && `Another ACL still has the same effect: ${aclText(remaining)}.`,
@@ -245,7 +256,7 @@ function Effects({ acls, add, remove }: Pick<Props, 'acls'> & Record<'add' | 're
             </p>
           ),
       )}
-      {!denial && <p class="muted">It applies at once, also to clients that are connected.</p>}
+      {!denial && !unknownUser && <p class="muted">It applies at once, also to clients that are connected.</p>}
     </section>
   )
 }

@@ -4,7 +4,7 @@ import type { Cluster } from '../../cluster.ts'
 import { expectNoError } from '../../errors.ts'
 import { type AclFilter, requestPartsOf } from './request-parts.ts'
 
-export { checkAclOperation, checkNewAcl } from './new-acl-check.ts'
+export { checkAclOperation, checkNewAcl, unknownUserText } from './new-acl-check.ts'
 export type { AclFilter }
 
 /** The ACLs that match any of the filters, sorted. Throws `RequestRefusedError`. */
