@@ -77,7 +77,11 @@ test("the manual's local cluster survives a killed node, stops at Ctrl-C, and ke
   first.kill('SIGUSR2')
   await first.until(({ stderr }) => stderr.includes('Node 1 serves again'), 'the restart')
 
+  // The proxy has stayed with node 2 since the kill, and this client has an open connection to it.
+  const { nodeId } = await callConsole(consoleUrl, 'status')
+  expect(nodeId).toBe(2)
   process.kill(pids[1]!, 'SIGSTOP')
+  await expect.poll(async () => (await callConsole(consoleUrl, 'status')).nodeId, { timeout: 60_000 }).not.toBe(nodeId)
   first.kill('SIGINT')
   const { exitCode, stdout, output } = await first.ended()
   expect(exitCode, output).toBe(0)

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
+import { get } from 'node:http'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { addressText, isEveryAddress } from '../../../foundation/base/index.ts'
+import { addressText, Coalesced, isEveryAddress } from '../../../foundation/base/index.ts'
 import { defaultPorts } from '../http.ts'
 import { type ClusterLayout, LocalClusterError } from './layout.ts'
 
@@ -10,24 +11,40 @@ export interface ConsoleProxy {
   close(): void
 }
 
+/** A node that takes longer to respond counts as hung. */
+const responseTimeoutMs = 2000
+const checkIntervalMs = 1000
+
 /**
- * The one HTTP address of a local cluster. It passes each connection on to the HTTP port of a running node, so the console
+ * The one HTTP address of a local cluster. It passes each connection on to the HTTP port of a node that responds, so the console
  * survives the loss of any node. The nodes listen on the same host, and check the password and the origin themselves.
  */
 export async function openConsoleProxy(
   { values: { httpHost }, consolePort, nodes }: ClusterLayout,
-  portOfRunningNode: () => number | undefined,
+  portsOfRunningNodes: () => readonly number[],
 ): Promise<ConsoleProxy | undefined> {
   if (consolePort === -1) return undefined
   const host = isEveryAddress(httpHost) ? 'localhost' : httpHost
   const sockets = new Set<Socket>()
-  const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
-    const port = portOfRunningNode()
-    if (port === undefined) return void client.destroy()
-    const node = connect({ host, port, noDelay: true })
+  let nodePort: number | undefined
+  // A session of the console is known to one node, so the proxy stays with that node while it responds.
+  const choice = new Coalesced(async () => {
+    const ports = portsOfRunningNodes()
+    for (const candidate of ports.toSorted((left, right) => Number(right === nodePort) - Number(left === nodePort))) {
+      if (!(await responds(host, candidate))) continue
+      // A browser would send its next requests on these connections to the hung node.
+      if (candidate !== nodePort) for (const socket of sockets) socket.destroy()
+      nodePort = candidate
+      return
+    }
+  })
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, async (client) => {
+    client.on('error', () => undefined) // 'close' follows
+    await choice.run()
+    if (nodePort === undefined || client.destroyed || !server.listening) return void client.destroy()
+    const node = connect({ host, port: nodePort, noDelay: true })
     sockets.add(client)
     client.pipe(node).pipe(client)
-    client.on('error', () => undefined) // 'close' follows
     client.on('close', () => {
       sockets.delete(client)
       node.destroy()
@@ -53,11 +70,23 @@ export async function openConsoleProxy(
     }
   }
   server.on('error', () => undefined) // a connection that was not accepted
+  const watch = setInterval(() => sockets.size > 0 && choice.run(), checkIntervalMs)
   return {
     address: addressText({ host, port: (server.address() as AddressInfo).port }),
     close: () => {
+      clearInterval(watch)
       server.close()
       for (const socket of sockets) socket.destroy()
     },
   }
+}
+
+/** Any status will do. The system accepts connections for a process that is stopped, so a connection proves nothing. */
+function responds(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    get({ host, port, path: '/livez', agent: false, signal: AbortSignal.timeout(responseTimeoutMs) }, (response) => {
+      response.resume()
+      resolve(true)
+    }).on('error', () => resolve(false))
+  })
 }

@@ -45,7 +45,6 @@ class Supervisor {
   /** The latest process of each node, by id. */
   readonly #nodes = new Map<number, NodeProcess>()
   readonly #allEnded = Promise.withResolvers<void>()
-  #consolePort: number | undefined
   #state: 'starting' | 'serving' | 'stopping' = 'starting'
   #firstSignalMs: number | undefined
 
@@ -59,7 +58,7 @@ class Supervisor {
   async run(): Promise<void> {
     const layout = this.#settings.config
     await checkPorts(layout)
-    const proxy = await openConsoleProxy(layout, () => this.#httpPortOfRunningNode())
+    const proxy = await openConsoleProxy(layout, () => this.#httpPorts())
     try {
       claimDirectories(layout)
       sizeThreadPool(layout.threadCount) // for the nodes, which inherit it
@@ -124,12 +123,9 @@ class Supervisor {
     return `\n${lines.join('\n')}\n\n`
   }
 
-  #httpPortOfRunningNode(): number | undefined {
-    if (this.#state !== 'serving') return undefined
-    const ports = [...this.#nodes.values()].flatMap(({ addresses }) => addresses?.http?.port ?? [])
-    // A session of the console is known to one node, so the proxy stays with that node while it runs.
-    if (!ports.some((port) => port === this.#consolePort)) this.#consolePort = ports[0]
-    return this.#consolePort
+  #httpPorts(): number[] {
+    if (this.#state !== 'serving') return []
+    return [...this.#nodes.values()].flatMap(({ addresses }) => addresses?.http?.port ?? [])
   }
 
   #onNodeEnded(id: number, exitCode: number, text: string): void {
