@@ -89,7 +89,10 @@ function conditionOf(reader: Reader): (json: string) => boolean {
   }
   const orderOf = comparisonWith(wanted, quoted !== undefined, number)
   const test = orderTests[operator]!
-  return (json) => valuesAt(json, path).some((value) => test(orderOf(value)))
+  // In a string, leading zeros mark a code such as "01234". It can be ordered as a number, but equals only itself.
+  const isCode = (value: string) => value[0] === '"' && (/^-?0\d/.test(wanted) || /^"-?0\d/.test(value))
+  const orderOfCodes = /[<>]/.test(operator) ? orderOf : comparisonWith(wanted, quoted !== undefined, undefined)
+  return (json) => valuesAt(json, path).some((value) => test(isCode(value) ? orderOfCodes(value) : orderOf(value)))
 }
 
 /** The form in JSON of a number such as `49,990`, `.5` or `+5`. Undefined for another word. */
@@ -103,22 +106,37 @@ function plainNumberOf(word: string): string | undefined {
 
 /** The function returns the sign of a JSON value minus `wanted`, or NaN if they are of different kinds. */
 function comparisonWith(wanted: string, isQuoted: boolean, plainNumber: string | undefined): (value: string) => number {
-  const orderOf = <T>(left: T, right: T) => (left < right ? -1 : left > right ? 1 : 0)
   if (!isQuoted && /^(?:true|false|null)$/.test(wanted)) return (value) => (value === wanted ? 0 : Number.NaN)
   if (plainNumber === undefined) {
     return (value) => {
       const text = stringOf(value)
-      return text === undefined ? Number.NaN : orderOf(text, wanted)
+      return text === undefined ? Number.NaN : signOf(text, wanted)
     }
   }
-  const numberOf = (digits: string) => (/^-?\d{16,}$/.test(digits) ? BigInt(digits) : Number(digits))
-  const number = numberOf(plainNumber)
   return (value) => {
     // Protobuf's 64-bit integers, and many prices, are numbers in strings.
     const digits = stringOf(value) ?? value
     if (digits === wanted) return 0
-    return numberPattern.test(digits) ? orderOf(numberOf(digits), number) : Number.NaN
+    return numberPattern.test(digits) ? compareNumbers(digits, plainNumber) : Number.NaN
   }
+}
+
+/** Exact, also beyond the 15 digits of a double. Both texts match `numberPattern`. */
+function compareNumbers(left: string, right: string): number {
+  if (Number(left) !== Number(right)) return signOf(Number(left), Number(right))
+  const [one, other] = [decimalOf(left), decimalOf(right)]
+  const scale = Math.max(one.scale, other.scale)
+  return signOf(one.digits * 10n ** BigInt(scale - one.scale), other.digits * 10n ** BigInt(scale - other.scale))
+}
+
+/** The number is `digits` divided by 10 to the power of `scale`. */
+function decimalOf(text: string): { digits: bigint; scale: number } {
+  const [, whole, fraction = '', exponent = '0'] = /^(-?\d+)(?:\.(\d+))?(?:e(.+))?$/i.exec(text)!
+  return { digits: BigInt(whole + fraction), scale: fraction.length - Number(exponent) }
+}
+
+function signOf<T>(left: T, right: T): number {
+  return left < right ? -1 : left > right ? 1 : 0
 }
 
 function pathOf(reader: Reader): FieldPath {

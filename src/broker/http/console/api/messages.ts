@@ -10,7 +10,7 @@ import {
   TopicWriter,
 } from '../../../../client/engine/index.ts'
 import { UsageError } from '../../../../foundation/base/index.ts'
-import { firstHeader, hasHeaderValue, headerList } from '../../../../foundation/protocol/index.ts'
+import { firstHeader, hasHeaderValue, headerList, type RecordHeader } from '../../../../foundation/protocol/index.ts'
 import type { CallContext } from './call.ts'
 import { type DecodedRecord, decodingFor } from './decoding.ts'
 import { encodedContent } from './encoding.ts'
@@ -151,18 +151,7 @@ function overlap(whole: readonly Range[], parts: readonly Omit<Range, 'topic'>[]
 function matcherOf(input: Input, patterns: readonly RegExp[]): (record: DecodedRecord) => boolean {
   const tests: ((record: DecodedRecord) => boolean)[] = []
   if (input.has('key')) tests.push(keyTestOf(input.text('key')))
-  if (input.has('header')) {
-    const [name = '', ...parts] = input.text('header').split('=')
-    const value = parts.length === 0 ? undefined : parts.join('=')
-    const testOf = (key: string, text: string | undefined) => {
-      const wanted = text === undefined ? undefined : Buffer.from(text)
-      return ({ headers }: DecodedRecord) =>
-        wanted === undefined ? firstHeader(headers, key) !== undefined : hasHeaderValue(headers, key, wanted)
-    }
-    const [exact, trimmed] = [testOf(name, value), testOf(name.trim(), value?.trim())]
-    const hasBlanks = name !== name.trim() || value !== value?.trim()
-    tests.push((record) => exact(record) || (hasBlanks && trimmed(record)))
-  }
+  if (input.has('header')) tests.push(headerTestOf(input.text('header')))
   if (patterns.length > 0) {
     const bytes = bytesIn(input.text('text'))
     const has = (field: Buffer | string | null) => {
@@ -192,6 +181,20 @@ function keyTestOf(typed: string): (record: DecodedRecord) => boolean {
     const json = decoded?.key?.json
     return json === undefined ? hasForm(key.toString()) : hasForm(json) || hasForm(stringOf(json) ?? json)
   }
+}
+
+/** Takes `name`, or `name=value` with the value as a message's dialog shows it. */
+function headerTestOf(typed: string): (record: DecodedRecord) => boolean {
+  const [name = '', ...parts] = typed.split('=')
+  const names = [...new Set([name, name.trim()])]
+  if (parts.length === 0) return ({ headers }) => names.some((each) => firstHeader(headers, each) !== undefined)
+  const text = parts.join('=')
+  const [form, exact] = [keyFormOf(text), [Buffer.from(text), bytesIn(text) ?? Buffer.from(text.trim())]]
+  const hasForm = ({ key, value }: RecordHeader) =>
+    names.includes(key) && value !== null && value.length <= maxKeyLength && keyFormOf(value.toString()) === form
+  return ({ headers }) =>
+    names.some((each) => exact.some((value) => hasHeaderValue(headers, each, value))) ||
+    (!isSearchedAsBytes(headers) && headerList(headers).some(hasForm))
 }
 
 /** The bytes of `0x00ff`, or of `hex 00 ff` as the list shows a value. */

@@ -44,7 +44,7 @@ export interface SearchResult extends Pick<ReadResult, 'oversized'> {
  * windows. When the budget is used up, the matches so far are returned, though an unread one may rank before them.
  *
  * A partition's matches keep the order of their offsets, so that one range tells what is left. But producers choose the
- * timestamps, and a replayed record keeps its old one. It must not hide the newer records behind it. `Scan.rank` looks past a
+ * timestamps, and a replayed record keeps its old one. It must not hide the newer records behind it. `rankOf` looks past a
  * few such records. For more, the leaders are asked which partitions still have newer records than the last match. Those that
  * have no match in this step add theirs, up to `limit` more.
  */
@@ -103,7 +103,35 @@ export async function search(cluster: Cluster, platform: Platform, options: Sear
   const hidden = behind.filter((scan) => !shown.has(scan.rest.partition)).slice(0, limit)
   for (const scan of hidden) await merge([scan], records.length + Math.floor(limit / hidden.length))
   const rest = unfinished().map((scan) => scan.rest)
-  return { records, rest, reachedTimestamp: rest.length > 0 && behind.length === 0 ? reached : null, oversized }
+  const reachedTimestamp = rest.length > 0 && behind.length === 0 ? reached : null
+  return { records: mergedAgain(records, options.isNewestFirst), rest, reachedTimestamp, oversized }
+}
+
+/** The first merge sees only one window ahead. So a partition whose last records are old came last, with all its newer ones. */
+function mergedAgain(records: readonly Preview[], isNewestFirst: boolean): readonly Preview[] {
+  const queues = Array.from(Map.groupBy(records, ({ partition }) => partition).values(), (waiting) => ({
+    waiting,
+    rank: rankOf(waiting, isNewestFirst),
+  }))
+  return records.map(() => {
+    const next = queues
+      .filter(({ waiting }) => waiting.length > 0)
+      .reduce((best, queue) => (queue.rank < best.rank ? queue : best))
+    const record = next.waiting.shift()!
+    next.rank = rankOf(next.waiting, isNewestFirst)
+    return record
+  })
+}
+
+/**
+ * The partition with the lowest rank goes next. The rank is that of its next match, or that of a later one, which then takes the
+ * N matches before it along. That needs N matches which rank before those, so that one timestamp from the future moves no others.
+ */
+function rankOf(matches: readonly { readonly timestamp: number }[], isNewestFirst: boolean): number {
+  const ranks = matches.map(({ timestamp }) => (isNewestFirst ? -timestamp : timestamp))
+  const sorted = ranks.toSorted((left, right) => left - right)
+  const supported = ranks.map((rank, index) => Math.max(rank, sorted[index - 1] ?? rank))
+  return ranks[supported.indexOf(Math.min(...supported))] ?? Number.POSITIVE_INFINITY
 }
 
 /** The scans that may have a record left that is newer than `timestamp`. */
@@ -153,18 +181,9 @@ class Scan {
     this.#options = options
   }
 
-  /**
-   * The scan with the lowest rank goes next. The rank is that of its next match, or that of a later one, which then takes the
-   * N matches before it along. That needs N matches of such a rank, so that one timestamp from the future moves no others.
-   */
   get rank(): number {
     if (this.#edge === undefined) return Number.NEGATIVE_INFINITY
-    if (this.#rank !== undefined) return this.#rank
-    const ranks = [...this.waiting, this.#edge].map(({ timestamp }) =>
-      this.#options.isNewestFirst ? -timestamp : timestamp,
-    )
-    const sorted = ranks.toSorted((left, right) => left - right)
-    this.#rank = Math.min(...ranks.map((rank, index) => Math.max(rank, sorted[index - 1] ?? rank)))
+    this.#rank ??= rankOf([...this.waiting, this.#edge], this.#options.isNewestFirst)
     return this.#rank
   }
 

@@ -22,15 +22,17 @@ interface BytesProps {
   readonly base64: string | undefined
   /** Shows only the start, on one line. */
   readonly isBrief?: boolean
+  /** Shows up to a row of bytes as plain hex, which can be copied into a search. */
+  readonly isInline?: boolean
   /** Searched text, which is marked wherever it occurs. */
   readonly mark?: string | undefined
 }
 
 /** A key or a value: as JSON, as text, or in hex. */
-export function Bytes({ text, base64, isBrief = false, mark }: BytesProps) {
+export function Bytes({ text, base64, isBrief = false, isInline = false, mark }: BytesProps) {
   const bytes = binaryOf(text, base64)
   if (bytes !== undefined) {
-    if (!isBrief && bytes.length > maxInlineBytes) return <HexDump bytes={bytes} />
+    if (!isBrief && bytes.length > (isInline ? rowBytes : maxInlineBytes)) return <HexDump bytes={bytes} />
     return (
       <code>
         <i class="muted">hex </i>

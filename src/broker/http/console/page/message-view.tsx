@@ -135,7 +135,7 @@ function Headers({ record: { headers, headerCount }, mark }: { record: Message; 
             title: 'Value',
             class: 'wrap',
             value: ({ value, valueBase64 }) => value ?? valueBase64,
-            cell: ({ value, valueBase64 }) => <Bytes text={value} base64={valueBase64} mark={mark} />,
+            cell: ({ value, valueBase64 }) => <Bytes isInline text={value} base64={valueBase64} mark={mark} />,
           },
         ]}
       />

@@ -79,6 +79,7 @@ function Results({ params, search: { from, partition }, round, onTopic }: Result
   useLayoutEffect(() => onTopic(feed.topicId), [feed.topicId])
   const { error, isRunning, run } = useAction()
   const isComplete = useContext(Certainty).isComplete && feed.error === undefined && feed.leftOut.length === 0
+  const hasFailed = feed.error !== undefined && feed.records.length === 0
   const unreadable = feed.unreadable.filter((each) => !feed.leftOut.includes(each))
 
   const open = (preview: Preview) => openDialog(<MessageDialog preview={preview} mark={text} topicId={feed.topicId} />)
@@ -120,7 +121,7 @@ function Results({ params, search: { from, partition }, round, onTopic }: Result
       )}
       <div class="bar">
         <span class="muted grow" role="status" aria-live={isLive ? 'off' : 'polite'}>
-          {summaryOf(feed, from ? 'oldest' : 'newest', isFiltered, isComplete)}
+          {!hasFailed && summaryOf(feed, from ? 'oldest' : 'newest', isFiltered, isComplete)}
         </span>
         <div class="bar">
           <button type="button" onClick={chooseColumns}>
@@ -142,19 +143,21 @@ function Results({ params, search: { from, partition }, round, onTopic }: Result
         </div>
       </div>
       {isFiltered && feed.left > 0 && <Progress feed={feed} isForwards={Boolean(from)} />}
-      <Table
-        key={columns}
-        label="Messages"
-        rows={feed.records}
-        pageSize={maxRecords}
-        keyOf={({ partition, offset }) => `${partition} ${offset}`}
-        empty={emptyText(feed)}
-        isPartial={!isComplete || unreadable.length > 0}
-        gapAfter={(row) =>
-          feed.beforeGap.has(row) ? 'Messages are left out here. Press Search to load them.' : undefined
-        }
-        columns={columnsOf(open, fieldColumns(columnNamesOf(columns).names, feed.records), Boolean(params.text))}
-      />
+      {!hasFailed && (
+        <Table
+          key={columns}
+          label="Messages"
+          rows={feed.records}
+          pageSize={maxRecords}
+          keyOf={({ partition, offset }) => `${partition} ${offset}`}
+          empty={emptyText(feed)}
+          isPartial={!isComplete || unreadable.length > 0}
+          gapAfter={(row) =>
+            feed.beforeGap.has(row) ? 'Messages are left out here. Press Search to load them.' : undefined
+          }
+          columns={columnsOf(open, fieldColumns(columnNamesOf(columns).names, feed.records), Boolean(params.text))}
+        />
+      )}
       {feed.left > 0 && (
         <div class="bar">
           <span class="muted grow">{counted(feed.left, 'offset')} left</span>
@@ -315,9 +318,15 @@ function summaryOf(
 ): string {
   // A long live tail gives up the older offsets, so nothing being left does not always mean that all were searched.
   const isWhole = isComplete && !isTrimmed && skipped === 0 && oversized === undefined && !hasSkippedValues
+  const sign = first === 'newest' ? -1 : 1
+  // Producers' clocks differ a little, which needs no remark.
+  const isOutOfOrder = records.some(
+    ({ timestamp }, index) => sign * ((records[index - 1]?.timestamp ?? timestamp) - timestamp) > 1000,
+  )
   return [
     isSearching ? 'Searching…' : `${counted(records.length, 'message')}, ${first} first`,
     isFiltered && searched > 0 && left === 0 && `searched ${isWhole ? 'all ' : ''}${counted(searched, 'offset')}`,
+    isOutOfOrder && 'each partition is in the order of its offsets, so some times are out of order',
     skipped > 0 && `${numberText(skipped)} skipped to keep up`,
     unstable > 0 && `${counted(unstable, 'offset')} held back by an open transaction`,
     isTrimmed && `the list keeps the last ${maxRecords} loaded`,

@@ -34,6 +34,59 @@ test('a filter and columns see fields beyond the preview, and the filter says wh
   await expect(callConsole(url, 'changeAcls', { add: [acl] })).rejects.toThrow('400 ACLs are off')
 })
 
+test('a header is found by its value as the dialog shows it', async () => {
+  await using broker = await startBroker({ topics: ['t'] })
+  const url = await broker.console()
+  await write(broker, 't', [
+    { value: 'a', headers: { ctx: '{"tenant":"acme","v":1}', n: '\0\0\0\u0003' } },
+    { value: 'b' },
+  ])
+  const countOf = async (header: string) => (await callConsole(url, 'messages', { topic: 't', header })).records.length
+  for (const header of ['ctx={   "tenant": "acme",   "v": 1 }', 'n=hex 00 00 00 03', ' n = 0x00000003', 'n'])
+    expect(await countOf(header), header).toBe(1)
+  for (const header of ['ctx={"tenant":"acme"}', 'n=0x03', 'ctx=0x00000003', 'n='])
+    expect(await countOf(header), header).toBe(0)
+})
+
+test('old messages at the end of a partition do not push its newer matches to the end of the list', async () => {
+  await using broker = await startBroker({ topics: ['t:3'] })
+  const nowMs = Date.now()
+  const recordOf = (n: number, partition: number, timestamp: number) => ({
+    partition,
+    timestamp,
+    value: n % 100 === 0 ? `hit ${n}` : 'other',
+  })
+  await write(broker, 't', [
+    ...Array.from({ length: 3000 }, (_, n) => recordOf(n, n % 3, nowMs - 1000 * (3000 - n))),
+    ...Array.from({ length: 300 }, (_, n) => recordOf(3000 + n, 0, nowMs - 3 * 86_400_000)),
+  ])
+  const { records } = await callConsole(await broker.console(), 'messages', { topic: 't', text: 'hit' })
+  const numbers = records.map(({ value }) => Number(value!.slice('hit '.length)))
+  expect(numbers.filter((n) => n < 3000)).toEqual(Array.from({ length: 30 }, (_, index) => 2900 - 100 * index))
+  expect(numbers.slice(numbers.indexOf(3200), numbers.indexOf(2700))).toEqual([3200, 3100, 3000])
+})
+
+test('an ACL for a list of users is refused, and one for an unknown user gets a warning', async () => {
+  const users = { anna: 'secret', bob: 'secret', 'anna lee': 'secret' }
+  await using broker = await startBroker({ security: { users, allow: [] } })
+  const url = await broker.console()
+  const preview = (fields: object) =>
+    callConsole(url, 'previewAcls', { add: [{ ...acl, permission: 'deny', ...fields }] })
+  for (const [fields, refusal] of [
+    [{ principal: 'User:anna bob' }, 'A list would apply to none'],
+    [{ principal: 'User:carl User:dora' }, 'A list would apply to none'],
+    [{ principal: 'User:"anna"' }, 'without quotes'],
+    [{ principal: 'User:anna', host: '0.0.0.0' }, "'*' for every host"],
+  ] as const)
+    expect((await preview(fields)).refusal).toContain(refusal)
+  expect((await preview({ principal: 'User:Anna' })).warning).toMatch(/^No user Anna is known.* Did you mean anna\?$/)
+  for (const principal of ['User:anna', 'User:anna lee', 'User:*'])
+    expect(await preview({ principal })).toEqual({ refusal: null })
+
+  await using withTokens = await startBroker({ security: { users, unsignedTokens: true, allow: [] } })
+  expect(await callConsole(await withTokens.console(), 'previewAcls', { add: [acl] })).toEqual({ refusal: null })
+})
+
 test('the example of each type of schema can be sent, and a header that names a schema is left out', async () => {
   await using broker = await startBroker({ schemaRegistry: true, topics: ['t'] })
   const url = await broker.console()

@@ -46,6 +46,23 @@ test.each([
 })
 
 test.each([
+  ['"12345678901234567.01"', '= 12345678901234567.02', false],
+  ['"12345678901234567.01"', '< 12345678901234567.02', true],
+  ['12345678901234567.010', '= 1.234567890123456701e16', true],
+  ['-0.10000000000000000001', '< -0.1', true],
+  ['1e400', '< 1e401', true],
+  ['"1234"', '= 01234', false],
+  ['"01234"', '= 1234', false],
+  ['"01234"', '!= 1234', true],
+  ['"01234"', '= 01234', true],
+  ['"01234"', '> 999', true],
+  ['1', '= 01', true],
+  ['"0.50"', '= .5', true],
+])('a number is compared exactly: %s %s is %s', (json, condition, expected) => {
+  expect(parseFilter(`n ${condition}`)(`{"n":${json}}`)).toBe(expected)
+})
+
+test.each([
   ['amount', 'Fields, at the end: expected =, !='],
   ['amount >', 'at the end: expected a number'],
   ['amount => 1', 'at "> 1"'],
