@@ -63,9 +63,9 @@ export async function change<Name extends ChangeName>(name: Name, input: object)
   } catch (error) {
     if (!(error instanceof CallError && error.isUncertain)) throw error
     changeCount.value++
-    throw new Error(
-      sentences(error.message, 'The change may have been made all the same. Check that before you repeat it.'),
-    )
+    const advice =
+      name === 'clearQueue' ? 'You can safely repeat it, which finishes the work.' : 'Check that before you repeat it.'
+    throw new Error(sentences(error.message, 'The change may have been made all the same', advice))
   }
 }
 

@@ -101,7 +101,7 @@ function StallNotice({ stalls, offsets }: Pick<Group, 'stalls' | 'offsets'>) {
 }
 
 function GroupDetails(group: Group) {
-  const { lag, uncommittedPartitions, type, state, members, assignor, history, rates, offsets, stalls } = group
+  const { uncommittedPartitions, type, state, members, assignor, history, rates, offsets, stalls } = group
   const isQueue = type === 'share'
   const awaited = members.filter(({ holdsUpRebalance }) => holdsUpRebalance)
   const position = isQueue ? 'a start offset' : 'a commit'
@@ -118,7 +118,7 @@ function GroupDetails(group: Group) {
         facts={{
           Lag: (
             <>
-              {lagText(lag, uncommittedPartitions)}
+              {lagText(group)}
               {omitted && <small class="muted">{omitted}</small>}
             </>
           ),

@@ -94,17 +94,24 @@ export function StallMark({ stalls: [longest] }: Pick<GroupRow, 'stalls'>) {
   return longest === undefined ? null : <Badge tone="warn">Stuck for {durationText(longest.durationMs)}?</Badge>
 }
 
-export function lagCell({ lag, uncommittedPartitions, history }: GroupRow) {
+export function lagCell(group: GroupRow) {
   return (
     <div class="trend">
       <span class="minor">
-        <LagLine history={history} />
+        <LagLine history={group.history} />
       </span>
-      <span>{lagText(lag, uncommittedPartitions)}</span>
+      <span>{lagText(group)}</span>
     </div>
   )
 }
 
-export function lagText(lag: number | null, uncommittedPartitions: number): string {
-  return lag !== null && uncommittedPartitions > 0 ? `At least ${numberText(lag)}` : numberText(lag)
+/** A queue's lag counts offsets. Some of them are transaction markers, so Queues may show fewer jobs. */
+export function lagText({
+  lag,
+  uncommittedPartitions,
+  type,
+}: Pick<GroupRow, 'lag' | 'uncommittedPartitions' | 'type'>): string {
+  const isUpperBound = type === 'share' && Boolean(lag)
+  if (lag !== null && uncommittedPartitions > 0) return `${isUpperBound ? 'About' : 'At least'} ${numberText(lag)}`
+  return (isUpperBound ? 'Up to ' : '') + numberText(lag)
 }

@@ -28,16 +28,21 @@ interface Props extends Shown {
 }
 
 export function TopicHeading({ topic, topicId, tab, children }: Props) {
+  const { isMissing } = usePolled('topicIdentity', { topic })
   return (
     <>
       <Heading kind="Topic" title={topic}>
-        {children}
-        <Action label="Empty" name="Empty topic">
-          <EmptyTopic topic={topic} topicId={topicId} />
-        </Action>
-        <Action label="Delete" name="Delete topic" tone="danger">
-          <DeleteTopic topic={topic} topicId={topicId} />
-        </Action>
+        {!isMissing && (
+          <>
+            {children}
+            <Action label="Empty" name="Empty topic">
+              <EmptyTopic topic={topic} topicId={topicId} />
+            </Action>
+            <Action label="Delete" name="Delete topic" tone="danger">
+              <DeleteTopic topic={topic} topicId={topicId} />
+            </Action>
+          </>
+        )}
       </Heading>
       <Tabs label="Topic" tabs={tabs} current={tab} params={{ topic }} />
     </>

@@ -21,11 +21,14 @@ export function TransactionsScreen() {
                   title: 'Transactional id',
                   class: 'wrap',
                   value: ({ transactionalId }) => transactionalId,
-                  cell: ({ transactionalId, producerId, producerEpoch }) => (
+                  cell: ({ transactionalId, producerId, producerEpoch, topics, timeoutMs }) => (
                     <>
                       {visible(transactionalId)}
                       <small>
                         Producer {producerId}, epoch {producerEpoch}
+                      </small>
+                      <small class="phone-only">
+                        In {briefList(topics)}, with a timeout of {durationText(timeoutMs)}
                       </small>
                     </>
                   ),

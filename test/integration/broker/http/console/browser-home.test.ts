@@ -81,7 +81,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await shows(
       /^Home The cluster is healthy .* Brokers up 1 of 1 Topics 6 and \d internal Partitions 8 and \d+ internal On disk \d.* Memory of node 1 \d/,
     )
-    await shows(/^Group Lag billing 28 archive 10 mailers 1 ?$/, table('Groups with the most lag'))
+    await shows(/^Group Lag billing 28 archive 10 mailers Up to 1 ?$/, table('Groups with the most lag'))
     await shows(
       'mailers emails 9 failed Stuck for 40 s? 0 thumbnails No worker yet 2',
       table('Queues that need attention'),
@@ -242,7 +242,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await worker.stop()
     await queue.add(Buffer.from(hostile), { id: hostile })
     await link('Home').click()
-    await shows(`${hostile} 1`, table('Groups with the most lag'))
+    await shows(`${hostile} Up to 1`, table('Groups with the most lag'))
     // Without dead letters, the leader's count tells of the failure.
     await shows(`${hostile} markup 1 failed No worker 1`, table('Queues that need attention'))
     await expectNoMarkup()
@@ -315,6 +315,7 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await cluster.node(2).kill()
     await shows(/Node 1 \S+ Up .* Node 2 \S+ Down .* Node 3 \S+ Down/, table('Nodes'))
     await shows(/majority .* Node 2 cannot be reached .* Node 3 is down .* Brokers up 1 of 3/)
+    await shows(/Node 3 is down: without a controller, it is not known(?!.*of 3 replicas)/)
     await inspect('home-no-majority')
   })
 

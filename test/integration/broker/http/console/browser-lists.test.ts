@@ -82,6 +82,15 @@ describeWithPeer('chromium', "the console's lists in a browser", () => {
     }
   })
 
+  test('beside an error there is no claim about the list, and a deleted topic has no buttons', async () => {
+    await create('gone')
+    await page.goto(`${url}#/messages?topic=gone&where=a~1`)
+    await shows(/Delete .*Fields, at "~1"(?!.*(None was found|0 messages))/)
+    await callConsole(url, 'deleteTopic', { topic: 'gone' })
+    await page.goto(`${url}#/messages?topic=gone`)
+    await shows(/^Topic gone Messages (?!.*None was found).*gone/i)
+  })
+
   test('a tail drops the messages that are deleted', async () => {
     await create('emptied')
     await write(broker, 'emptied', numbered(60))

@@ -7,6 +7,8 @@ import {
   button,
   dialog,
   field,
+  holdResponse,
+  inspect,
   link,
   longWait,
   page,
@@ -41,7 +43,7 @@ describeWithPeer('chromium', "a queue's screens in a browser", () => {
   useBrowser()
   beforeAll(async () => {
     broker = await startBroker({
-      topics: ['backlog', 'cleared', 'deleted', 'delayed', 'tracked', 'shared', 'reused', 'renamed'],
+      topics: ['backlog', 'cleared', 'deleted', 'delayed', 'tracked', 'shared', 'reused', 'renamed', 'unique'],
     })
     url = await broker.console()
   })
@@ -90,6 +92,40 @@ describeWithPeer('chromium', "a queue's screens in a browser", () => {
     await page.goto(`${url}#/group?group=shared`)
     await button('Delete group').click()
     await shows(/all finished jobs run again.* use Clear/, dialog())
+  })
+
+  test('Groups gives an upper bound, Clear may be repeated and spares a cron job, and Discard keeps an id', {
+    tags: 'long',
+  }, async () => {
+    await startGroup('unique')
+    await using queue = await openQueue(target('unique'))
+    for (const id of ['a', 'b', 'c']) await queue.add(id, { id, unique: { for: '1h' } })
+    await queue.add('report', { id: 'nightly', repeat: '0 3 * * *' })
+    await page.goto(`${url}#/queue?group=unique&tab=scheduled`)
+    await shows(/Waiting 3 .*Scheduled 1 .*nightly/)
+    expect(await button('Clear the scheduled jobs').count()).toBe(0)
+    await page.goto(`${url}#/groups?filter=unique`)
+    await shows(/unique Empty unique Up to [3-9]/)
+
+    await page.goto(`${url}#/queue?group=unique&tab=waiting`)
+    await button('Clear the waiting jobs').click()
+    const response = await holdResponse('clearQueue')
+    await button('Clear the jobs').click()
+    await response.status
+    response.lose()
+    await shows('You can safely repeat it', dialog())
+    await button('Close').click()
+
+    await queue.add('bad', { id: 'd', unique: { for: '1h' } })
+    await using _worker = await work({ ...target('unique'), group: 'unique' }, (job) => job.reject('no'))
+    await page.goto(`${url}#/queue?group=unique&tab=failed`)
+    await page
+      .getByRole('button', { name: /^Discard/ })
+      .first()
+      .click()
+    await shows('the id stays held. Clear frees it', dialog())
+    await inspect('discard')
+    await page.goto('about:blank')
   })
 
   test('failed jobs are listed and found after their topic was deleted', async () => {
