@@ -1,5 +1,8 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { Sessions } from '../../../../../src/broker/http/sessions.ts'
+import { nativeTimers } from '../../../../../src/foundation/platform/real/native-timers.ts'
 import { type Broker, startBroker } from '../../../../../src/index.ts'
+import { replacing } from '../../../../simulation/simulator/cluster/replacing.ts'
 import { callConsole } from '../../../../support/http/console.ts'
 import { button, dialog, field, page, shows, signIn, useBrowser } from '../../../../support/http/console-page.ts'
 import { serve, serveProxy } from '../../../../support/http/proxy.ts'
@@ -83,6 +86,22 @@ describeWithPeer('chromium', 'signing in to the console in a browser', () => {
     await shows('null a draft')
     // Otherwise the cookies would pile up with each restart of the node, until a request is too large.
     expect(await page.context().cookies(`${url}api/status`)).toHaveLength(1)
+  })
+
+  test('a session ends by itself after 12 hours', { tags: 'long' }, async () => {
+    await button('Sign out').click()
+    {
+      // Only the session's start is moved back, so that the broker's own time goes on as usual.
+      using _ = replacing(Sessions, 'open', (open, [headers]) => {
+        const nowMs = nativeTimers.monotonicMs()
+        using _clock = vi.spyOn(nativeTimers, 'monotonicMs').mockReturnValue(nowMs - 12 * 3_600_000 + 3000)
+        return open(headers)
+      })
+      await page.getByLabel('Password').fill(password)
+      await Promise.all([page.waitForResponse('**/signIn'), page.keyboard.press('Enter')])
+    }
+    await shows('Your session has expired')
+    await signIn(password)
   })
 
   test('a page on another port of the same host cannot use the session, even with the cookie that it gets', async () => {
