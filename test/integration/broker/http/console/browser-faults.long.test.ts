@@ -1,9 +1,10 @@
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { alterReassignments } from '../../../../../src/client/engine/index.ts'
 import { startBroker, startCluster } from '../../../../../src/index.ts'
 import { openQueue, work } from '../../../../../src/queue.ts'
-import { callConsole, commit, write } from '../../../../support/http/console.ts'
+import { callConsole, commit, withClient, write } from '../../../../support/http/console.ts'
 import {
   button,
   dialog,
@@ -40,6 +41,21 @@ describeWithPeer('chromium', 'the console in a browser while parts fail', () => 
     await button('Send').click()
     await shows(/3 messages.* 2 0 .* during .* 1 0 .* after .* 0 0 .* before/)
     await shows(`Node ${leader.id} is down`, page.getByRole('alert'))
+  })
+
+  test('a move whose only full copy is down names that node, and has no size', async () => {
+    await using cluster = await startCluster({ topics: [{ name: 'orders', replicationFactor: 1 }] })
+    const source = await cluster.waitForLeader('orders', 0)
+    await page.goto(`${await cluster.console()}#/reassignments`)
+    await source.kill()
+    const replicas = [1, 2, 3].filter((id) => id !== source.id)
+    await expect.poll(() => cluster.leaderOf('orders', 0), longWait).toBeUndefined()
+    await withClient(
+      cluster,
+      async (client) => void (await alterReassignments(client, [{ topic: 'orders', partition: 0, replicas }])),
+    )
+    await shows(new RegExp(`Left to copy Unknown .* Unknown Node ${source.id} is down rookery reassign cancel --all`))
+    await inspect('blocked-move')
   })
 
   test('when the node of the page is killed, it names the other consoles, and shows no node as up', async () => {

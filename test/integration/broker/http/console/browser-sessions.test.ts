@@ -4,7 +4,16 @@ import { nativeTimers } from '../../../../../src/foundation/platform/real/native
 import { type Broker, startBroker } from '../../../../../src/index.ts'
 import { replacing } from '../../../../simulation/simulator/cluster/replacing.ts'
 import { callConsole } from '../../../../support/http/console.ts'
-import { button, dialog, field, page, shows, signIn, useBrowser } from '../../../../support/http/console-page.ts'
+import {
+  button,
+  dialog,
+  field,
+  inspect,
+  page,
+  shows,
+  signIn,
+  useBrowser,
+} from '../../../../support/http/console-page.ts'
 import { serve, serveProxy } from '../../../../support/http/proxy.ts'
 import { describeWithPeer } from '../../../../support/processes/peers.ts'
 
@@ -71,6 +80,17 @@ describeWithPeer('chromium', 'signing in to the console in a browser', () => {
     await signIn(password)
     await button('New ACL').click()
     expect(await secret.inputValue()).toBe('')
+  })
+
+  test('the dialog of an ACL says that its user is unknown, and not that it applies', { tags: 'long' }, async () => {
+    await button('Close').click()
+    await button('New ACL').click()
+    await field('User').fill('Admin')
+    await field('Name').fill('orders')
+    await shows(/^(?!.*applies at once).*No user Admin is known.* Did you mean admin\?/, dialog())
+    await inspect('unknown-user')
+    page.once('dialog', (leaving) => leaving.accept())
+    await page.reload()
   })
 
   test('a draft outlasts the end of its session, and is hidden until the next', async () => {
