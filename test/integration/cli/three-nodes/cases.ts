@@ -26,9 +26,9 @@ export const cases: readonly Case[] = [
   ['cluster --check --apis', /NODE 1 +NODE 2 +NODE 3/],
   ['doctor --write', /3 brokers/],
   ['brokers list', /(?:\n +\d +\S+ +- +up .*){3}/],
-  ['brokers log-level debug --logger network', /network +DEBUG +DEBUG +DEBUG/],
+  ['brokers log-level error --logger network', /network +ERROR +ERROR +ERROR/],
   ['brokers log-level warn --broker OTHER', /root +WARN/],
-  ['brokers log-level --reset', /network( +(INFO|WARN)){3}/],
+  ['brokers log-level --reset', /network( +(DEBUG|WARN)){3}/],
   ['clients', /LOOP/],
   ['features list', /metadata\.version/],
   ['features upgrade share.version --dry-run', /share\.version/],
@@ -88,12 +88,6 @@ export const cases: readonly Case[] = [
   ['queues clear mailers waiting --execute', /1 .*job/],
   ['queues resume mailers', /[Rr]esumed/],
   ['consume emails --share --group readers --max 1', /^"bad"\n/],
-
-  ['schemas add orders-value DIR/order.avsc', /version 1/],
-  ['schemas check orders-value DIR/order.avsc', /orders-value/],
-  ['schemas list', /orders-value/],
-  ['schemas get orders-value', /"Order"/],
-  ['schemas delete orders-value --yes', /orders-value/],
 
   [
     'reassign plan orders --to ENTRY,OTHER',
@@ -164,6 +158,13 @@ export const cases: readonly Case[] = [
   ['topics delete wide --yes', /wide/],
   ['brokers drain OTHER --execute', /partition/],
   ['brokers remove OTHER --execute', /[Rr]emoved|[Uu]nregistered/, { before: (stage) => stage.stopOther() }],
+
+  // Last, because the registry's topic has three replicas, so that no broker could be drained afterwards.
+  ['schemas add orders-value DIR/order.avsc', /version 1/, { before: (stage) => stage.startAll() }],
+  ['schemas check orders-value DIR/order.avsc', /orders-value/],
+  ['schemas list', /orders-value/],
+  ['schemas get orders-value', /"Order"/],
+  ['schemas delete orders-value --yes', /orders-value/],
 ]
 
 const offline = 'works on files, without a cluster'

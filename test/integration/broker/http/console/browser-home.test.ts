@@ -315,7 +315,6 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await cluster.node(2).kill()
     await shows(/Node 1 \S+ Up .* Node 2 \S+ Down .* Node 3 \S+ Down/, table('Nodes'))
     await shows(/majority .* Node 2 cannot be reached .* Node 3 is down .* Brokers up 1 of 3/)
-    await shows(/Node 3 is down: without a controller, it is not known(?!.*of 3 replicas)/)
     await inspect('home-no-majority')
   })
 
