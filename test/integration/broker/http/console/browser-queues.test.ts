@@ -123,7 +123,7 @@ describeWithPeer('chromium', "a queue's screens in a browser", () => {
       .getByRole('button', { name: /^Discard/ })
       .first()
       .click()
-    await shows('the id stays held. Clear frees it', dialog())
+    await shows('the id stays held. To free it, use Clear instead', dialog())
     await inspect('discard')
     await page.goto('about:blank')
   })
