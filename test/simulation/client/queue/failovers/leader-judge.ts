@@ -22,6 +22,8 @@ export class LeaderJudge {
   readonly #fail: (violation: PropertyViolation) => void
   /** The latest fault of each node. */
   readonly #faults = new Map<number, JudgedFault>()
+  /** The victims of the last cut. A broker remembers for some seconds that it reached nobody, which may be into the next fault. */
+  #lastCutIds: readonly number[] = []
   /** The changes in the metadata, in the log's words, by partition and leader epoch. */
   readonly #changes = new Map<string, string>()
   readonly #logged: string[] = []
@@ -68,6 +70,7 @@ export class LeaderJudge {
     for (const epoch of this.#epochs.stored.difference(this.#epochs.logged)) {
       this.#violate('no leader changes without a line', `The controller of epoch ${epoch}`)
     }
+    this.#lastCutIds = [...this.#faults].flatMap(([id, fault]) => (fault === 'cut' ? id : []))
     this.#faults.clear()
   }
 
@@ -92,6 +95,7 @@ export class LeaderJudge {
     const fault = this.#faults.get(formerId) ?? 'none'
     // The automatic election comes at any time. A controller that dies takes the cause of its last decision with it.
     const allowed = [...causes[fault][kind], 'preferred-election', ...(fault === 'none' ? [] : ['previous-controller'])]
+    if (this.#lastCutIds.includes(formerId)) allowed.push('broker-unreachable')
     if (!allowed.includes(cause))
       this.#violate('the cause agrees with the fault', `${text} with the cause ${cause}. Node ${formerId}: ${fault}`)
   }
