@@ -97,6 +97,8 @@ describeWithPeer('chromium', "a queue's screens in a browser", () => {
   test('Groups gives an upper bound, Clear may be repeated and spares a cron job, and Discard keeps an id', {
     tags: 'long',
   }, async () => {
+    // A group has no lag until it has fetched.
+    await broker.produce('unique', [{ value: 'first' }])
     await startGroup('unique')
     await using queue = await openQueue(target('unique'))
     for (const id of ['a', 'b', 'c']) await queue.add(id, { id, unique: { for: '1h' } })
