@@ -16,7 +16,7 @@ const program = `async function main(bootstrapServers, topic) {
     await kafka.close()
   }
   const [left, done] = [new Set(['none', 'gzip', 'snappy', 'lz4', 'zstd']), Promise.withResolvers()]
-  const worker = await work({ bootstrapServers, topic, group: topic, from: 'earliest', onError: done.reject }, (job) => {
+  const worker = await work({ bootstrapServers, topic, from: 'earliest', onError: done.reject }, (job) => {
     if (left.delete(job.json()) && left.size === 0) done.resolve()
   })
   await done.promise.finally(() => worker.stop())

@@ -6,6 +6,7 @@ import { listFeatures } from '../../../../src/client/engine/index.ts'
 import { createRealPlatform } from '../../../../src/foundation/platform/index.ts'
 import { apis } from '../../../../src/foundation/protocol/index.ts'
 import { type Broker, startBroker, startCluster } from '../../../../src/index.ts'
+import { openQueue, work } from '../../../../src/queue.ts'
 import { until } from '../../../support/condition.ts'
 import { aDay, inTime, trackedJobs } from '../../../support/groups/tracked-jobs.ts'
 import { rookeryInProcess, succeeds } from '../../../support/in-process/rookery-in-process.ts'
@@ -161,4 +162,32 @@ test('ZooKeeper mode has level 2, and keeps the states of jobs', async () => {
   await using broker = await startBroker({ storage: folder.path, config })
   expect(await levelOf(broker)).toBe(2)
   await expectFilled(broker)
+})
+
+test('on three secured nodes a queue needs no group name', { tags: 'long' }, async () => {
+  const allow = [
+    { user: 'app', operations: ['all' as const], topic: 'emails*', group: 'emails' },
+    { user: 'app', operations: ['all' as const], topic: 'dlq.emails' },
+  ]
+  const security = { tls: 'self-signed' as const, users: { app: 'secret' }, allow }
+  await using cluster = await startCluster({ topics: ['emails'], security })
+  const emails = {
+    bootstrapServers: cluster.brokers,
+    tls: { ca: cluster.certificateAuthority },
+    sasl: { mechanism: 'SCRAM-SHA-512' as const, username: 'app', password: 'secret' },
+    topic: 'emails',
+  }
+  await using queue = await openQueue({ ...emails, track: { for: '24h' } })
+  await using _worker = await work(emails, (job) => `sent to ${job.json()}`)
+  const first = await queue.add('anna')
+  expect(await queue.wait(first.id!, inTime)).toBe('sent to anna')
+
+  await queue.setLimits({ running: 1 })
+  await queue.pause()
+  await queue.add('ben', { id: 'b', delay: '1h' })
+  expect(await queue.cancel('b')).toBe('cancelled')
+  await (await cluster.waitForLeader('emails', 0, inTime)).kill()
+  await queue.resume()
+  const last = await queue.add('carla')
+  expect(await queue.wait(last.id!, inTime)).toBe('sent to carla')
 })
