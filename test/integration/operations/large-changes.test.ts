@@ -52,7 +52,8 @@ test('if a member joins between two commits, the error says how many offsets wer
     return []
   }
   await expect(commitOffsets(cluster, 'billing', commits, joinAfterFirstCommit)).rejects.toThrow('only 50 of them')
-  expect(await committedIn(cluster)).toEqual(range(50))
+  // The other partitions were empty when the member joined, so the group is at their start.
+  expect(await committedIn(cluster)).toEqual([...range(150).fill(0), ...range(50)])
 })
 
 test('a shift is never divided, because a second run would shift the stored part again', async () => {

@@ -36,11 +36,11 @@ describe('request_percentage', () => {
     const client = await (await clientWith(`127.0.0.1:${leader.port}`, { request_percentage: 0.000_001 }))()
     const fetchAs = async (replicaId: number) =>
       (await client.request(apis.Fetch, 12, { replicaId, maxWaitMs: 0, minBytes: 0, topics: [] })).throttleTimeMs
-    expect([await fetchAs(9), await fetchAs(9)]).toEqual([0, 0])
     const software = { clientSoftwareName: followerSoftwareName, clientSoftwareVersion: '1' }
     const askForPush = async () => (await client.request(apis.ApiVersions, 3, software)).throttleTimeMs
     expect([await askForPush(), await askForPush()]).toEqual([0, 0])
-    expect(await fetchAs(-1)).toBeGreaterThan(0)
+    // Followers ask with Replicate. A Fetch in a broker's name is refused, and counts like any other.
+    expect(await fetchAs(9)).toBeGreaterThan(0)
   })
 })
 
