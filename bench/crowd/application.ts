@@ -24,7 +24,7 @@ export class Application implements Disposable {
     this.#connections = [producer, consumer]
     const batch = encodeBatch({ recordBytes: 100, batchBytes: 1 }).bytes
     const frame = produceFrame(applicationTopic, 0, -1, batch, applicationId)
-    producer.onAnswer((response) => {
+    producer.onResponse((response) => {
       if (produceError(response) !== 0) throw new Error(`Produce failed with error ${produceError(response)}`)
     })
     this.#timer = setInterval(() => {
@@ -33,7 +33,7 @@ export class Application implements Disposable {
     }, intervalMs)
     const position = { partition: 0, offset: 0 }
     const fetchNext = (): void => consumer.send(fetchFrame(applicationTopic, [position], fetchLimits, applicationId))
-    consumer.onAnswer((response) => {
+    consumer.onResponse((response) => {
       readFetchAnswer(response, [position])
       while (this.#readMs.length < position.offset) this.#readMs.push(performance.now())
       fetchNext()

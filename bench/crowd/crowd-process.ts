@@ -18,9 +18,9 @@ for (let index = 0; index < crowd.connections; index++) {
   // The first append to a partition creates its files, which takes many seconds under a CPU limit.
   if (index === 0) {
     connection.send(frame)
-    await new Promise((resolve) => connection.onAnswer(resolve))
+    await new Promise((resolve) => connection.onResponse(resolve))
   }
-  connection.onAnswer((response) => {
+  connection.onResponse((response) => {
     if (!crowd.errorOf?.(response)) responses++
     connection.send(frame)
   })

@@ -54,7 +54,7 @@ export class RawConnection {
   }
 
   /** Called with each answer, without its length, in order. An exception thrown by the handler ends the connection. */
-  onAnswer(handler: (answer: Buffer) => void): void {
+  onResponse(handler: (answer: Buffer) => void): void {
     this.#onAnswer = handler
   }
 

@@ -18,10 +18,10 @@ export function runLoad(job: LoadJob, listener?: ClockListener): Promise<LoadTot
   }).finally(() => child.kill())
 }
 
-/** A server that answers every request with `answerBytes` and looks at nothing; see sink.ts. */
+/** A server that answers every request with `responseBytes` and looks at nothing; see sink.ts. */
 export async function startSink(answerBytes: number): Promise<{ readonly port: number; stop(): void }> {
   const child = fork(join(import.meta.dirname, 'sink.ts'))
-  child.send({ answerBytes })
+  child.send({ responseBytes: answerBytes })
   const port = await new Promise<number>((resolve, reject) => {
     child.once('message', (message: { port: number }) => resolve(message.port))
     child.once('exit', (code) => reject(new Error(`sink.ts ended with code ${code}`)))

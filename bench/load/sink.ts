@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
  * What loopback TCP and Node's sockets give without a broker: reads requests, looks at nothing but their lengths, and answers each with as
  * many bytes as it was told to.
  */
-process.once('message', ({ answerBytes }: { readonly answerBytes: number }) => {
+process.once('message', ({ responseBytes: answerBytes }: { readonly responseBytes: number }) => {
   const answer = Buffer.alloc(4 + answerBytes)
   answer.writeInt32BE(answerBytes, 0)
   const server = createServer({ noDelay: true, highWaterMark: 256 * 1024 }, (socket) => {

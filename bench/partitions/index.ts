@@ -162,7 +162,7 @@ class Steps {
         writes.firstAfter(sinceMs, victim) !== undefined && produces.firstAfter(sinceMs, victim) !== undefined
       await until(isOver, 'a new controller and a new leader')
       const secondsTo = (probe: WriteProbe | ProduceProbe) =>
-        (probe.firstAfter(sinceMs, victim)!.answeredMs - sinceMs) / 1000
+        (probe.firstAfter(sinceMs, victim)!.respondedMs - sinceMs) / 1000
       this.#report('the controller is killed, until a change of settings is answered', { s: secondsTo(writes) })
       this.#report('and until a partition that it led takes a record, acks=all', { s: secondsTo(produces) })
     } finally {

@@ -8,7 +8,7 @@ export interface Success {
   /** The node that answered. */
   readonly node: number
   readonly sentMs: number
-  readonly answeredMs: number
+  readonly respondedMs: number
 }
 
 /** Between an answer and the next request. */
@@ -93,7 +93,7 @@ export class ProduceProbe extends Probe {
       clearTimeout(waiting)
       clearInterval(looking)
       if (isDone) {
-        this.successes.push({ node, sentMs, answeredMs: clockMs() })
+        this.successes.push({ node, sentMs, respondedMs: clockMs() })
         await sleep(produceGapMs)
       } else {
         if (this.#leader !== node) this.#client.drop(node)
@@ -168,7 +168,7 @@ export class WriteProbe extends Probe {
       const sentMs = clockMs()
       const value = String(1e9 + this.#changes++)
       const isDone = await changeTopic(this.#client, node, this.#topic, value).catch(() => false)
-      if (isDone) this.successes.push({ node, sentMs, answeredMs: clockMs() })
+      if (isDone) this.successes.push({ node, sentMs, respondedMs: clockMs() })
       await sleep(isDone ? writeGapMs : retryMs)
     }
   }

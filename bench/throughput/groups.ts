@@ -93,7 +93,7 @@ async function repeatCommit(port: number, frame: Buffer, endMs: number, latencie
   const { promise: done, resolve, reject } = Promise.withResolvers<void>()
   const connection = await RawConnection.connect(port, reject)
   let sentMs = performance.now()
-  connection.onAnswer((answer) => {
+  connection.onResponse((answer) => {
     const error = commitError(answer)
     if (error !== 0) throw new Error(`OffsetCommit was answered with error ${error}`)
     const nowMs = performance.now()

@@ -5,7 +5,7 @@ import { ConfigError } from '../foundation/config/index.ts'
 import type { ConnectionFacts } from '../foundation/network/index.ts'
 import { type ApiMessage, type apis, ErrorCode, type MessageInput } from '../foundation/protocol/index.ts'
 import { knownOptions } from './helpers/arguments.ts'
-import { answerWithErrors, contextWithErrors, type InjectedError, injectedError } from './injected-errors.ts'
+import { contextWithErrors, type InjectedError, injectedError, respondWithErrors } from './injected-errors.ts'
 
 /** The name of an API that the broker serves, as Kafka's documentation has it. */
 export type FaultyApi = Exclude<keyof typeof apis, 'SaslHandshake' | 'SaslAuthenticate'>
@@ -44,12 +44,12 @@ export interface Fault {
 export interface Faults {
   /**
    * Answers with an error instead of doing what was asked: for the topic or group that is named, while the rest of the
-   * request is carried out. A Produce with acks=0, which has no answer, closes its connection.
+   * request is carried out. A Produce with acks=0, which has no response, closes its connection.
    */
   failNext(match: FaultMatch & { readonly error: InjectableError }): Fault
   /** Waits before a request is handled. Later requests of its connection wait behind it. */
   delay(match: FaultMatch, ms: number): Fault
-  /** Closes the connection before handling the request. With `when: 'after'`, only the answer is lost. */
+  /** Closes the connection before handling the request. With `when: 'after'`, only the response is lost. */
   disconnect(match: FaultMatch, options?: { readonly when?: 'before' | 'after' }): Fault
   /** Removes all faults. */
   clear(): void
@@ -209,7 +209,7 @@ export class FaultInjector implements Faults, Interceptor {
     this.#noteActivity()
   }
 
-  /** Until the delay is over, its rule is removed, or nobody waits for the answer any more. */
+  /** Until the delay is over, its rule is removed, or nobody waits for the response any more. */
   #wait(rule: Rule, { connection: { signal }, services }: RequestContext): Promise<void> {
     const { effect, releases } = rule
     return new Promise((resolve) => {
@@ -253,12 +253,12 @@ function carryOut(
   if (disconnect === 'before') return closed
   const complete = (reply: Handled | undefined): Handled => {
     if (disconnect === undefined && errors.length === 0) return reply!
-    const hasNoAnswer = served.api.name === 'Produce' && (request as Fields).acks === 0
-    if (disconnect === 'after' || hasNoAnswer) {
+    const hasNoResponse = served.api.name === 'Produce' && (request as Fields).acks === 0
+    if (disconnect === 'after' || hasNoResponse) {
       if (reply !== undefined && typeof reply === 'object' && 'release' in reply) reply.release?.()
       return closed
     }
-    return answerWithErrors(reply, errors, served, context, topicName)
+    return respondWithErrors(reply, errors, served, context, topicName)
   }
   if (rest === undefined) return complete(undefined)
   const reply = served.handle(rest as never, contextWithErrors(context, errors))

@@ -1,5 +1,5 @@
 import type { Reply, RequestContext, ServedApi } from '../broker/api/index.ts'
-import { type Fields, joinAnswers, type Split, type TopicNames, topicOf } from '../broker/api/index.ts'
+import { type Fields, joinResponses, type Split, type TopicNames, topicOf } from '../broker/api/index.ts'
 import { type Uuid, zeroUuid } from '../foundation/base/index.ts'
 import {
   type ApiMessage,
@@ -17,7 +17,7 @@ export interface InjectedError {
   readonly part: Fields
   readonly errorCode: ErrorCode
   readonly topic: string | undefined
-  /** Inserts the error into the real answer. Undefined if the part gets a separate answer. */
+  /** Inserts the error into the real response. Undefined if the part gets a separate response. */
   readonly put: PutError | undefined
 }
 
@@ -39,8 +39,8 @@ export function injectedError(
 }
 
 /**
- * Some read-only APIs need a complete answer despite an error: the broker list, the fetch session, or a group's other
- * topics. They are carried out, and the error is put into their answer.
+ * Some read-only APIs need a complete response despite an error: the broker list, the fetch session, or a group's other
+ * topics. They are carried out, and the error is put into their response.
  */
 function putterOf(
   api: string,
@@ -50,16 +50,16 @@ function putterOf(
 ): PutError | undefined {
   switch (api) {
     case 'Fetch':
-      return sessionErrors.has(errorCode) && apiVersion >= 7 ? undefined : fetchAnswer
+      return sessionErrors.has(errorCode) && apiVersion >= 7 ? undefined : fetchResponse
     case 'ShareFetch':
     case 'ShareAcknowledge':
       return shareRequestErrors.has(errorCode) ? undefined : setByHandler
     case 'OffsetFetch':
-      return topic === undefined ? undefined : offsetFetchAnswer
+      return topic === undefined ? undefined : offsetFetchResponse
     case 'Metadata':
-      return metadataAnswer
+      return metadataResponse
     case 'DescribeTopicPartitions':
-      return topicListAnswer
+      return topicListResponse
     default:
       return undefined
   }
@@ -99,7 +99,7 @@ function joined(part: Fields, rest: Fields): Fields {
 }
 
 /** Merges the injected errors into `reply`, which is undefined if no part of the request was handled. */
-export function answerWithErrors(
+export function respondWithErrors(
   reply: Reply<MessageInput<ApiMessage>> | undefined,
   errors: readonly InjectedError[],
   served: ServedApi,
@@ -108,18 +108,18 @@ export function answerWithErrors(
 ): Reply<MessageInput<ApiMessage>> {
   if (reply !== undefined && (reply === 'none' || 'close' in reply)) return reply
   const { name } = served.api
-  const answers: Fields[] = reply === undefined ? [] : [reply.body]
+  const responses: Fields[] = reply === undefined ? [] : [reply.body]
   for (const error of errors) {
     const { put, part, errorCode } = error
-    if (put !== undefined) answers[0] = put(answers[0]!, error, context, topicName)
-    else answers.push(partAnswer(name, error) ?? served.errorResponse(part as never, errorCode, context.apiVersion))
+    if (put !== undefined) responses[0] = put(responses[0]!, error, context, topicName)
+    else responses.push(partResponse(name, error) ?? served.errorResponse(part as never, errorCode, context.apiVersion))
   }
-  const body = joinAnswers(served, answers)
+  const body = joinResponses(served, responses)
   return reply === undefined ? { body } : { ...reply, body }
 }
 
-/** Builds the errors of one topic for the APIs whose default error answer applies to the whole group. */
-function partAnswer(api: string, { part, errorCode, topic }: InjectedError): Fields | undefined {
+/** Builds the errors of one topic for the APIs whose default error response applies to the whole group. */
+function partResponse(api: string, { part, errorCode, topic }: InjectedError): Fields | undefined {
   if (topic === undefined) return undefined
   if (api === 'AlterShareGroupOffsets' || api === 'DeleteShareGroupOffsets') {
     // The first has errors of partitions, and the second of topics.
@@ -149,17 +149,22 @@ const sessionErrors: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR,
 ])
 
-interface AnsweredTopic {
+interface TopicOfResponse {
   readonly topic: string
   readonly topicId: Uuid
   readonly partitions: readonly { readonly partitionIndex: number }[]
 }
 
-/** Also adds the error to session partitions that the incremental answer omitted. */
-function fetchAnswer(body: Fields, error: InjectedError, { services }: RequestContext, topicName: TopicNames): Fields {
+/** Also adds the error to session partitions that the incremental response omitted. */
+function fetchResponse(
+  body: Fields,
+  error: InjectedError,
+  { services }: RequestContext,
+  topicName: TopicNames,
+): Fields {
   const { errorCode, topic } = error
   const isHit = (each: object) => topic === undefined || topicOf(each, topicName) === topic
-  const told = body.responses as readonly AnsweredTopic[]
+  const told = body.responses as readonly TopicOfResponse[]
   const responses = told.map((each) =>
     isHit(each)
       ? { ...each, partitions: each.partitions.map(({ partitionIndex }) => refusedFetch(partitionIndex, errorCode)) }
@@ -183,18 +188,18 @@ function refusedFetch(partitionIndex: number, errorCode: ErrorCode) {
   return { partitionIndex, errorCode, ...unknown, abortedTransactions: null, records: [] }
 }
 
-interface AnsweredOffsets {
+interface OffsetsOfResponse {
   readonly topics: readonly (object & { readonly partitions: readonly object[] })[]
 }
 
-function offsetFetchAnswer(
+function offsetFetchResponse(
   body: Fields,
   error: InjectedError,
   _context: RequestContext,
   topicName: TopicNames,
 ): Fields {
   const { errorCode, topic, part } = error
-  const refuse = ({ topics }: AnsweredOffsets) =>
+  const refuse = ({ topics }: OffsetsOfResponse) =>
     topics.map((each) =>
       topicOf(each, topicName) === topic
         ? {
@@ -203,23 +208,28 @@ function offsetFetchAnswer(
           }
         : each,
     )
-  if (body.groups === undefined) return { ...body, topics: refuse(body as unknown as AnsweredOffsets) }
+  if (body.groups === undefined) return { ...body, topics: refuse(body as unknown as OffsetsOfResponse) }
   const hit = new Set((part.groups as readonly { groupId: string }[]).map(({ groupId }) => groupId))
-  const groups = body.groups as readonly (AnsweredOffsets & { readonly groupId: string })[]
+  const groups = body.groups as readonly (OffsetsOfResponse & { readonly groupId: string })[]
   return { ...body, groups: groups.map((each) => (hit.has(each.groupId) ? { ...each, topics: refuse(each) } : each)) }
 }
 
 /** The handler takes the topics that exist from a cache, as bytes. */
-function metadataAnswer(body: Fields, error: InjectedError, context: RequestContext, topicName: TopicNames): Fields {
+function metadataResponse(body: Fields, error: InjectedError, context: RequestContext, topicName: TopicNames): Fields {
   const encoding = { version: context.apiVersion, isFlexible: MetadataResponse.isFlexible(context.apiVersion) }
   const topics = (body.topics as readonly object[]).map((each) =>
     'encoded' in each ? decodeElement(MetadataResponse.fields.topics.fields, each as EncodedElement, encoding) : each,
   )
-  return topicListAnswer({ ...body, topics }, error, context, topicName)
+  return topicListResponse({ ...body, topics }, error, context, topicName)
 }
 
-/** A failed topic has no partitions. Without a topic filter all topics fail, or the answer itself if it has none. */
-function topicListAnswer(body: Fields, error: InjectedError, _context: RequestContext, topicName: TopicNames): Fields {
+/** A failed topic has no partitions. Without a topic filter all topics fail, or the response itself if it has none. */
+function topicListResponse(
+  body: Fields,
+  error: InjectedError,
+  _context: RequestContext,
+  topicName: TopicNames,
+): Fields {
   const { errorCode, topic } = error
   const topics = body.topics as readonly object[]
   if (topics.length === 0) return { ...body, errorCode }

@@ -131,12 +131,16 @@ export class Recorder implements AsyncDisposable {
 
   /**
    * Sends `bytes` on a new connection and records the first `compared` bytes of `frames` answers; fewer when the
-   * connection is closed before. `answerOf`: whose answer it is, where an answer begins with an error code.
+   * connection is closed before. `responseOf`: whose answer it is, where an answer begins with an error code.
    */
   async raw(
     name: string,
     bytes: Buffer,
-    { frames = 1, compared = 10_000, answerOf }: { frames?: number; compared?: number; answerOf?: Api } = {},
+    {
+      frames = 1,
+      compared = 10_000,
+      responseOf: answerOf,
+    }: { frames?: number; compared?: number; responseOf?: Api } = {},
   ): Promise<void> {
     const request = bytes.length > 400 ? `${bytes.length} bytes` : bytes.toString('hex')
     const api = answerOf?.name ?? 'raw'

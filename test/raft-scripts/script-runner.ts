@@ -410,12 +410,12 @@ function messageText(message: Message): string {
       return `${head} last ${message.lastIndex}/${message.lastTerm}${message.type === 'vote' && message.isTransfer ? ' transfer' : ''}`
     case 'follow':
       return `${head} last ${message.lastIndex}`
-    case 'preVoteAnswer':
-    case 'voteAnswer':
+    case 'preVoteResponse':
+    case 'voteResponse':
       return `${head} ${message.granted ? 'granted' : 'refused'}`
     case 'append':
       return `${head} after ${message.prevIndex}/${message.prevTerm} ${entriesText(message.entries)} commit ${message.commitIndex}`
-    case 'appendAnswer': {
+    case 'appendResponse': {
       const { rejection } = message
       if (rejection === null) return `${head} has ${message.index}`
       return `${head} lacks ${message.index}, try ${rejection.hintIndex}/${rejection.hintTerm}`
@@ -424,13 +424,13 @@ function messageText(message: Message): string {
       return `${head} ${message.leader.id}`
     case 'heartbeat':
       return `${head} commit ${message.commitIndex}/${message.commitTerm}`
-    case 'heartbeatAnswer':
+    case 'heartbeatResponse':
       return head
     case 'snapshotChunk': {
       const { header, offset, data } = message
       return `${head} ${header.index}/${header.term} bytes ${offset}-${offset + data.length} of ${header.totalBytes}`
     }
-    case 'snapshotChunkAnswer':
+    case 'snapshotChunkResponse':
       return `${head} ${message.index} has bytes 0-${message.nextOffset}`
   }
 }

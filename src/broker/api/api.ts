@@ -1,5 +1,5 @@
 import type { Permissions } from '../../control-plane/security/index.ts'
-import type { CloseAnswer, ConnectionFacts } from '../../foundation/network/index.ts'
+import type { CloseResult, ConnectionFacts } from '../../foundation/network/index.ts'
 import type {
   Api,
   ApiMessage,
@@ -42,7 +42,7 @@ export type Reply<Body> =
   /** The request has no response. */
   | 'none'
   /** The connection closes, with this reason in the log. */
-  | Pick<CloseAnswer, 'close' | 'isLogged'>
+  | Pick<CloseResult, 'close' | 'isLogged'>
 
 /** One Kafka API as this broker serves it. The files of `handlers/` make them with `defineApi`. */
 export interface ApiDefinition<Request extends ApiMessage, Response extends ApiMessage> {
@@ -56,7 +56,7 @@ export interface ApiDefinition<Request extends ApiMessage, Response extends ApiM
   readonly access: Access<FieldName<Request>, FieldName<Response>>
   /** True: may begin while others of its kind on the same connection are unanswered. */
   readonly overlaps?: boolean
-  /** True if answers are always small. They are sent even when response memory is exhausted. */
+  /** True if responses are always small. They are sent even when response memory is exhausted. */
   readonly brief?: boolean
   /** May throw: the client then gets `errorResponse`. The request's byte strings are views, valid until the response. */
   handle(

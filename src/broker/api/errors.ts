@@ -153,7 +153,7 @@ export function errorCodeOf(refusal: Refusal): ErrorCode {
   return codes[refusal]
 }
 
-/** The code for an answer of the transaction coordinator. API versions from before KIP-588 do not know PRODUCER_FENCED. */
+/** The code for a response of the transaction coordinator. API versions from before KIP-588 do not know PRODUCER_FENCED. */
 export function transactionErrorCode(
   result: { readonly ok: true } | { readonly ok: false; readonly reason: Refusal },
   knowsFenced: boolean,
@@ -168,7 +168,7 @@ export function errorCodeOfFault(fault: unknown): ErrorCode {
   return fault instanceof CoordinationError ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.UNKNOWN_SERVER_ERROR
 }
 
-/** A sentence for an answer that has room for one. */
+/** A sentence for a response that has room for one. */
 export function errorMessageOf(errorCode: ErrorCode): string | null {
   return errorCode === ErrorCode.NONE ? null : (errorByCode(errorCode)?.message ?? null)
 }

@@ -1,4 +1,4 @@
-import type { Answer, ConnectionFacts } from '../../foundation/network/index.ts'
+import type { ConnectionFacts, RequestResult } from '../../foundation/network/index.ts'
 import { apis, ownApis } from '../../foundation/protocol/index.ts'
 import type { Session } from './session.ts'
 
@@ -17,6 +17,6 @@ export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka' | 'hand
 }
 
 /** Has one connection's requests answered on the thread of the coordinators. */
-export type Forward = (frame: Buffer, client: ForwardedClient) => Answer | Promise<Answer>
+export type Forward = (frame: Buffer, client: ForwardedClient) => RequestResult | Promise<RequestResult>
 
 export type Forwarding = (connection: ConnectionFacts) => Forward

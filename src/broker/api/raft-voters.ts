@@ -3,7 +3,7 @@ import { type Uuid, zeroUuid } from '../../foundation/base/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 import { errorCodeOf } from './errors.ts'
 
-interface Answer {
+interface VoterResponse {
   readonly errorCode: ErrorCode
   readonly errorMessage: string | null
 }
@@ -15,7 +15,10 @@ interface AskedVoter {
 }
 
 /** The reason why a voter request is invalid for this cluster, if any. A request without a cluster id matches every cluster. */
-export function voterFault({ clusterId, voterId, voterDirectoryId }: AskedVoter, own: string): Answer | undefined {
+export function voterFault(
+  { clusterId, voterId, voterDirectoryId }: AskedVoter,
+  own: string,
+): VoterResponse | undefined {
   if (clusterId !== null && clusterId !== own) {
     const errorMessage = `The request is for another cluster; this is cluster ${own}`
     return { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID, errorMessage }
@@ -24,7 +27,7 @@ export function voterFault({ clusterId, voterId, voterDirectoryId }: AskedVoter,
   return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'A voter needs a node id and a directory id' }
 }
 
-export function voterAnswer(result: ChangeVotersResult): Answer {
+export function voterResponse(result: ChangeVotersResult): VoterResponse {
   if (result.ok) return { errorCode: ErrorCode.NONE, errorMessage: null }
   return { errorCode: errorCodeOf(result.reason), errorMessage: result.message }
 }

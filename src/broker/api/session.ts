@@ -17,10 +17,10 @@ export class Session {
    * after that. Undefined if the connection has no login.
    */
   loginLeftMs: (() => number) | undefined
-  /** Monotonic time. Until then, answers report a throttle time and mute the connection. */
+  /** Monotonic time. Until then, responses report a throttle time and mute the connection. */
   throttledUntilMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the last response to a fetch. */
-  fetchAnsweredMs: number | undefined
+  fetchRespondedMs: number | undefined
   /** See `FetchRequest.turnaroundMs` in `replication`. */
   fetchTurnaroundMs: number | undefined
   /** The first partition that the last full fetch postponed. The next one begins to read there. */

@@ -5,7 +5,7 @@ import { type Reply, type Route, type RouteRequest, textReply } from './route.ts
 export function healthRoutes(node: NodeView): Record<string, Route> {
   // The rolling check connects to every broker, and needs no password. So all callers that arrive during one share the next.
   const rollingChecks = [false, true].map((hidesNames) => new Coalesced(() => node.health('rolling', { hidesNames })))
-  const answer = async (check: HealthCheck, { headers, isAdmitted }: RouteRequest): Promise<Reply> => {
+  const respond = async (check: HealthCheck, { headers, isAdmitted }: RouteRequest): Promise<Reply> => {
     const hidesNames = !isAdmitted || node.config.values.httpHideNames
     const report = await (check === 'rolling'
       ? rollingChecks[Number(hidesNames)]!.run()
@@ -18,12 +18,12 @@ export function healthRoutes(node: NodeView): Record<string, Route> {
     return textReply(status, ...(report.ok ? ['ok'] : report.problems), ...warnings)
   }
   return {
-    '/livez': (request) => answer('live', request),
+    '/livez': (request) => respond('live', request),
     '/readyz': async (request) => {
-      // A misspelt "rolling" must not get the answer of the weaker check.
+      // A misspelt "rolling" must not get the response of the weaker check.
       const unknown = [...request.query.keys()].find((name) => name !== 'rolling')
       if (unknown !== undefined) return textReply(400, `Unknown parameter ${unknown}: expected rolling`)
-      return await answer(request.query.has('rolling') ? 'rolling' : 'ready', request)
+      return await respond(request.query.has('rolling') ? 'rolling' : 'ready', request)
     },
   }
 }

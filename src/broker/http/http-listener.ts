@@ -20,7 +20,7 @@ export const metricsPath = '/metrics'
 
 const idleTimeoutMs = 30_000
 /** Only a client that sends requests without waiting for responses can exceed it. Each response waits in memory. */
-const maxUnansweredRequests = 32
+const maxPendingRequests = 32
 const metricsKind: WorkKind = { name: 'metrics' }
 const consoleKind: WorkKind = { name: 'console' }
 
@@ -95,7 +95,7 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     metrics ??= import('./metrics/index.ts').then(({ MetricsRoute }) => new MetricsRoute(node, metricsTurns.platform))
     // The import fails if an upgrade has replaced the package. A rejection that nobody awaits yet would end the node.
     const [loaded] = await Promise.all([metrics, metricsTurns.admit(request.address)])
-    return await loaded.answer(request)
+    return await loaded.respond(request)
   })
   // Most nodes never get a visitor, so the console's code loads with the first.
   let consoleRoutes: Promise<ConsoleRoutes> | undefined
@@ -124,25 +124,22 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
       ({ ConsoleRoutes }) => new ConsoleRoutes(node, consoleTurns.platform, logger),
     )
     const [loaded] = await Promise.all([consoleRoutes, consoleTurns.admit(address)])
-    return await loaded.answer(request)
+    return await loaded.respond(request)
   }
 
-  const unansweredCounts = new WeakMap<object, number>()
+  const pendingCounts = new WeakMap<object, number>()
   server.on('request', async (request, response) => {
     const { socket } = request
     const gone = new AbortController()
-    const count = (unansweredCounts.get(socket) ?? 0) + 1
-    unansweredCounts.set(socket, count)
+    const count = (pendingCounts.get(socket) ?? 0) + 1
+    pendingCounts.set(socket, count)
     response.once('close', () => {
-      unansweredCounts.set(socket, unansweredCounts.get(socket)! - 1)
+      pendingCounts.set(socket, pendingCounts.get(socket)! - 1)
       gone.abort()
     })
     try {
-      if (count > maxUnansweredRequests)
-        await send(
-          response,
-          textReply(429, `A connection may have at most ${maxUnansweredRequests} unanswered requests`),
-        )
+      if (count > maxPendingRequests)
+        await send(response, textReply(429, `A connection may have at most ${maxPendingRequests} unanswered requests`))
       else await send(response, await dispatch(request, gone.signal))
     } catch (error) {
       if (error instanceof DroppedReply || (gone.signal.aborted && !response.errored)) return

@@ -5,7 +5,7 @@
  *   guard.ts            the password, requests from other sites, and when the console is off
  *   sessions.ts         the browsers that have signed in; session-routes.ts has the calls that sign in and out
  *   route.ts            `Route`: a request in, a reply out
- *   health.ts           /livez, /readyz, /readyz?rolling; `node/monitoring/health.ts` decides the answers
+ *   health.ts           /livez, /readyz, /readyz?rolling; `node/monitoring/health.ts` decides the responses
  *   metrics/            /metrics; loaded with the first scrape
  *   console/            the page's files and /api/; loaded with the first visitor
  *   console/api/        one function for each call of the page; `calls.ts` lists them

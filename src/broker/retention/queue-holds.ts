@@ -28,14 +28,14 @@ export interface HoldOptions {
 /** By topic id and partition. */
 type Starts = ReadonlyMap<string, readonly ShareStart[]>
 
-interface Answer {
+interface KnownStarts {
   readonly starts: Promise<Starts | undefined>
-  /** The settings at the time of the question. An answer from before a copy's promotion may lack that copy's groups. */
+  /** The settings at the time of the question. A response from before a copy's promotion may lack that copy's groups. */
   readonly configs: MetadataImage['configs']
   validUntilMs: number
 }
 
-/** The logs of one pass share an answer. */
+/** The logs of one pass share a response. */
 const maxAgeMs = 1000
 
 /**
@@ -43,14 +43,14 @@ const maxAgeMs = 1000
  * holds them whatever their age. Any other holds them for that long beyond `retention.ms`, and so does a queue that has no group.
  *
  * While a coordinator does not answer, all records are held. But a full disk may be the reason, and only retention can free
- * it. So there the last answer counts, and without one, only the topics that are marked as queues are held.
+ * it. So there the last response counts, and without one, only the topics that are marked as queues are held.
  */
 export function queueHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): QueueHolds {
-  let known: Answer | undefined
+  let known: KnownStarts | undefined
   let lastStarts: Starts | undefined
-  const read = async (onAnswered: () => void) => {
+  const read = async (onResponse: () => void) => {
     const starts = await shareStarts().catch(() => undefined)
-    onAnswered()
+    onResponse()
     if (starts === undefined) return undefined
     lastStarts = Map.groupBy(starts, ({ topicId, partition }) => partitionName(topicId, partition))
     return lastStarts
@@ -63,13 +63,13 @@ export function queueHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOpt
     const { configs } = image()
     if (known?.configs !== configs || clock.monotonic() > known.validUntilMs) {
       const starts = read(() => {
-        answer.validUntilMs = clock.monotonic() + maxAgeMs
+        response.validUntilMs = clock.monotonic() + maxAgeMs
       })
-      const answer: Answer = { starts, configs, validUntilMs: Number.POSITIVE_INFINITY }
-      known = answer
+      const response: KnownStarts = { starts, configs, validUntilMs: Number.POSITIVE_INFINITY }
+      known = response
     }
-    return known.starts.then((answered) => {
-      const starts = answered ?? (isOnline ? undefined : lastStarts)
+    return known.starts.then((response) => {
+      const starts = response ?? (isOnline ? undefined : lastStarts)
       if (starts === undefined)
         return isOnline || isQueue ? [{ offset: 0, extensionMs: Number.POSITIVE_INFINITY, isGuess: true }] : []
       const holds = starts.get(partitionName(topicId, partition))?.map(({ startOffset, activeAtMs }) => {

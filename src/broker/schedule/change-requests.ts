@@ -31,7 +31,7 @@ interface Refusal {
 /** The checks of a Produce request. */
 export type RecordCheck = (records: readonly RecordInput[]) => Promise<Refused | undefined>
 
-export interface ChangeAnswer {
+export interface ChangeResult {
   /** With a refusal, some changes may still have taken effect. */
   readonly refusal: Refusal | undefined
   readonly results: readonly Result[]
@@ -47,7 +47,7 @@ interface Asked<Kind extends Change = Change> {
 interface Parked {
   readonly asked: readonly Asked[]
   readonly check: RecordCheck
-  refusal: ChangeAnswer['refusal']
+  refusal: ChangeResult['refusal']
   writtenBytes: number
   /** The end of the records that it has appended. */
   endOffset: Offset
@@ -80,7 +80,7 @@ export class ChangeRequests {
   }
 
   /** The caller must see to it that `carryOut` runs. */
-  async ask(changes: readonly Change[], check: RecordCheck): Promise<ChangeAnswer> {
+  async ask(changes: readonly Change[], check: RecordCheck): Promise<ChangeResult> {
     const { leaderEpoch } = this.#replica
     const ended = deferred<void>()
     const asked = changes.map((change) => ({ change, result: undecided }))

@@ -120,8 +120,9 @@ export class ClusterCalls {
       return outcome.ok ? outcome.timestampMs : undefined
     }
     const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: 0n }] }]
-    const answer = (await brokers.ask(leader, apis.ListOffsets, 6, { replicaId: -1, topics })).topics[0]?.partitions[0]
-    return answer?.errorCode === ErrorCode.NONE ? Number(answer.timestamp) : undefined
+    const response = (await brokers.ask(leader, apis.ListOffsets, 6, { replicaId: -1, topics })).topics[0]
+      ?.partitions[0]
+    return response?.errorCode === ErrorCode.NONE ? Number(response.timestamp) : undefined
   }
 }
 

@@ -82,7 +82,7 @@ export class DeliveryProducer {
     const { clock, timers } = this.#options.platform
     const deadlineMs = clock.monotonic() + coordinatorWaitMs
     for (let pauseMs = 2; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
-      const outcome = await this.#options.call(request).catch(unanswered)
+      const outcome = await this.#options.call(request).catch(withoutResponse)
       if (outcome.ok) return outcome.producer
       const isPassing = passingReasons.has(outcome.reason) && clock.monotonic() < deadlineMs
       if (isPassing) await pause(timers, pauseMs)
@@ -91,6 +91,6 @@ export class DeliveryProducer {
   }
 }
 
-function unanswered(error: unknown): CallOutcome {
+function withoutResponse(error: unknown): CallOutcome {
   return { ok: false, reason: 'network-exception', message: messageOf(error) }
 }

@@ -11,13 +11,13 @@ type Call =
   | { readonly method: 'sample'; readonly maxSentCount: number }
   | { readonly method: 'stop' }
 
-interface Answer {
+interface PendingCall {
   readonly id: number
   readonly value?: unknown
   readonly error?: string
 }
 
-/** The id of the answer that says that the process listens. */
+/** The id of the response that says that the process listens. */
 const readyId = 0
 
 export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadSpec): Promise<LoadHandle> {
@@ -34,22 +34,22 @@ export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadS
   let failure: BenchError | undefined
   const onEnd = (reason: string) => {
     failure ??= new BenchError(`A load process has ended: ${reason}`)
-    for (const answer of pending.values()) answer.reject(failure)
+    for (const response of pending.values()) response.reject(failure)
     ended.resolve()
   }
   child.on('error', ({ message }) => onEnd(message))
   child.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`))
-  child.on('message', ({ id, value, error }: Answer) => {
+  child.on('message', ({ id, value, error }: PendingCall) => {
     if (error === undefined) pending.get(id)?.resolve(value)
     else pending.get(id)?.reject(new BenchError(error))
     pending.delete(id)
   })
   const ask = async <Value>(call: Call): Promise<Value> => {
     if (failure !== undefined) throw failure
-    const answer = deferred<unknown>()
-    pending.set(++lastId, answer)
+    const response = deferred<unknown>()
+    pending.set(++lastId, response)
     child.send({ id: lastId, ...call }, () => undefined) // fails only if the process has ended, which `onEnd` reports
-    return (await answer.promise) as Value
+    return (await response.promise) as Value
   }
   const close = async () => {
     child.kill('SIGKILL') // it holds nothing that must be saved
@@ -72,7 +72,7 @@ export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadS
 
 /** The program of a load process. It ends with its parent. */
 export function serveLoad(): void {
-  const answer = (message: Answer) => process.send?.(message, () => undefined)
+  const respond = (message: PendingCall) => process.send?.(message, () => undefined)
   const opened = deferred<Load>()
   const perform = async (call: Call): Promise<unknown> => {
     if (call.method === 'open') {
@@ -89,11 +89,11 @@ export function serveLoad(): void {
   process.on('disconnect', () => process.exit())
   process.on('message', (call: Call & { readonly id: number }) => {
     perform(call).then(
-      (value) => answer({ id: call.id, value }),
-      (error: unknown) => answer({ id: call.id, error: reportOf(error).text }),
+      (value) => respond({ id: call.id, value }),
+      (error: unknown) => respond({ id: call.id, error: reportOf(error).text }),
     )
   })
-  answer({ id: readyId })
+  respond({ id: readyId })
 }
 
 /** The returned function gives the event loop's utilization since its previous call. */

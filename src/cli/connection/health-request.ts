@@ -9,12 +9,12 @@ export interface HealthQuestion {
   readonly httpPort?: number
   readonly live?: boolean
   readonly rolling?: boolean
-  /** Seconds for one answer. */
+  /** Seconds for one response. */
   readonly timeout: number
 }
 
 /** It has no `state` and no `codes` if the node has not answered. */
-export type HealthAnswer = Pick<HealthReport, 'ok' | 'problems' | 'warnings'> & Partial<HealthReport>
+export type HealthResponse = Pick<HealthReport, 'ok' | 'problems' | 'warnings'> & Partial<HealthReport>
 
 /**
  * The image's port, then the port of a plain `rookery start`. The image's health check tries only its own: on the host's
@@ -23,21 +23,21 @@ export type HealthAnswer = Pick<HealthReport, 'ok' | 'problems' | 'warnings'> & 
 const defaultPorts = process.env.ROOKERY_IMAGE_LOG_DIRS ? [9644] : [9644, 9640]
 
 /** Never rejects. */
-export async function askHealth(options: HealthQuestion): Promise<HealthAnswer> {
+export async function askHealth(options: HealthQuestion): Promise<HealthResponse> {
   const ports = options.httpPort === undefined ? defaultPorts : [options.httpPort]
   for (const port of ports) {
-    const answer = await askPort(options, port)
-    if (answer !== undefined) return answer
+    const response = await askPort(options, port)
+    if (response !== undefined) return response
   }
   const addresses = ports.map((port) => addressText({ host: options.host, port }))
-  return noAnswer(addresses.join(' or '), 'ECONNREFUSED', ports[0]!)
+  return noResponse(addresses.join(' or '), 'ECONNREFUSED', ports[0]!)
 }
 
 /** Undefined if nothing listens on the port. */
 async function askPort(
   { host, live, rolling, timeout }: HealthQuestion,
   port: number,
-): Promise<HealthAnswer | undefined> {
+): Promise<HealthResponse | undefined> {
   const address = addressText({ host, port })
   const path = live === true ? '/livez' : `/readyz${rolling === true ? '?rolling' : ''}`
   const signal = AbortSignal.timeout(timeout * 1000)
@@ -46,20 +46,20 @@ async function askPort(
     const request = get({ host, port, path, signal, agent: false, headers: { accept: 'application/json' } })
     request.on('error', () => undefined) // an error after the headers also fails the body
     const [response] = (await once(request, 'response')) as [IncomingMessage]
-    const answer = JSON.parse(await text(response)) as HealthAnswer | null
-    return Array.isArray(answer?.problems) && Array.isArray(answer.warnings) ? answer : notRookery
+    const result = JSON.parse(await text(response)) as HealthResponse | null
+    return Array.isArray(result?.problems) && Array.isArray(result.warnings) ? result : notRookery
   } catch (error) {
     if (error instanceof SyntaxError) return notRookery
     if (signal.aborted) return failed(`${address} did not respond within ${timeout} s`)
     const reason = (error as NodeJS.ErrnoException).code ?? messageOf(error)
-    return reason === 'ECONNREFUSED' ? undefined : noAnswer(address, reason, port)
+    return reason === 'ECONNREFUSED' ? undefined : noResponse(address, reason, port)
   }
 }
 
-function noAnswer(address: string, reason: string, port: number): HealthAnswer {
+function noResponse(address: string, reason: string, port: number): HealthResponse {
   return failed(`No HTTP response from ${address} (${reason}): is a node running there with --http-port ${port}?`)
 }
 
-function failed(problem: string): HealthAnswer {
+function failed(problem: string): HealthResponse {
   return { ok: false, problems: [problem], warnings: [] }
 }

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { PassThrough, type Readable } from 'node:stream'
-import type { Answer, Message, Question, Task } from './agent/tasks.ts'
+import type { Message, Question, Task, TaskResult } from './agent/tasks.ts'
 import { DeployError, type Results, reasonOf, resultsOf, scriptOf } from './host-calls.ts'
 import { agentCode, definitionsOf, incomingOf, quoted, type Variables } from './host-script.ts'
 import type { Admin } from './model.ts'
@@ -105,7 +105,7 @@ export class Hosts {
     task: T,
     question: Question<T>,
     variables: Variables = {},
-  ): Promise<Answer<T>> {
+  ): Promise<TaskResult<T>> {
     const definitions = this.#definitions(host, variables)
     const message: Message = { task, question, definitions, formerPasswords: this.#admin?.formerPasswords }
     const result = await this.call(host, [task === 'change' ? 'agent_step' : 'agent'], {

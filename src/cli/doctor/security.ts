@@ -103,8 +103,8 @@ export async function checkMetricNames(cluster: Cluster): Promise<readonly Docto
 export async function missingOnCluster(cluster: Cluster): Promise<readonly Acl['operation'][]> {
   const connection = await cluster.any()
   if (!connection.serves(apis.DescribeCluster)) return []
-  const answer = await connection.call(apis.DescribeCluster, { includeClusterAuthorizedOperations: true })
-  const granted = operationsIn(answer.clusterAuthorizedOperations, 'cluster')
+  const response = await connection.call(apis.DescribeCluster, { includeClusterAuthorizedOperations: true })
+  const granted = operationsIn(response.clusterAuthorizedOperations, 'cluster')
   return (['describe', 'describeConfigs'] as const).filter((operation) => !granted.includes(operation))
 }
 
@@ -152,10 +152,10 @@ export async function checkPermissions(
   }
   for (const name of topic) {
     const request = { topics: [{ name }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true }
-    const answer = (await (await cluster.any()).call(apis.Metadata, request)).topics[0]!
-    if (answer.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) add('topic', name, [], ['read', 'write'])
-    else if (answer.partitions.length === 0) findings.push(fail('topic', `There is no topic ${name}`, 'Create it'))
-    else add('topic', name, operationsIn(answer.topicAuthorizedOperations, 'topic'), ['read', 'write'])
+    const response = (await (await cluster.any()).call(apis.Metadata, request)).topics[0]!
+    if (response.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) add('topic', name, [], ['read', 'write'])
+    else if (response.partitions.length === 0) findings.push(fail('topic', `There is no topic ${name}`, 'Create it'))
+    else add('topic', name, operationsIn(response.topicAuthorizedOperations, 'topic'), ['read', 'write'])
   }
   for (const id of group) add('group', id, await groupOperations(cluster, id), ['read'])
   return findings
@@ -167,9 +167,9 @@ async function groupOperations(cluster: Cluster, groupId: string): Promise<reado
       const coordinator = await cluster.coordinatorOf(groupId)
       // From version 6 on, a group that does not exist yet is an error without operations.
       const request = { groups: [groupId], includeAuthorizedOperations: true }
-      const answer = (await coordinator.callVersion(apis.DescribeGroups, 5, request)).groups[0]!
-      expectNoError(`Group ${groupId}`, answer.errorCode)
-      return operationsIn(answer.authorizedOperations, 'group')
+      const response = (await coordinator.callVersion(apis.DescribeGroups, 5, request)).groups[0]!
+      expectNoError(`Group ${groupId}`, response.errorCode)
+      return operationsIn(response.authorizedOperations, 'group')
     })
   } catch (error) {
     if (isPermissionFault(error)) return []

@@ -152,9 +152,9 @@ export async function deleteOffsets(
   }))
   for (const groupId of groupIds) {
     const rows = await cluster.retrying(async () => {
-      const answer = await (await cluster.coordinatorOf(groupId)).call(apis.OffsetDelete, { groupId, topics })
-      expectNoError(`Group ${groupId}`, answer.errorCode)
-      return answer.topics.flatMap(({ name, partitions }) =>
+      const response = await (await cluster.coordinatorOf(groupId)).call(apis.OffsetDelete, { groupId, topics })
+      expectNoError(`Group ${groupId}`, response.errorCode)
+      return response.topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex, errorCode }) => {
           expectNoError(`Offset of ${name}-${partitionIndex}`, errorCode)
           return [name, partitionIndex, 'Successful']

@@ -29,7 +29,7 @@ export class OpenTransactions {
         if (this.#partitions?.includes(partition) ?? true) topicPartitions.push({ topic, partition })
       }
     }
-    // In this order, a record that arrives between the two answers is not mistaken for an open transaction.
+    // In this order, a record that arrives between the two responses is not mistaken for an open transaction.
     const ends = await probeOffsets(this.#cluster, topicPartitions, latest, 0)
     const stableEnds = await probeOffsets(this.#cluster, topicPartitions, latest)
     return topicPartitions.flatMap((topicPartition) => {

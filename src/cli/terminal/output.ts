@@ -76,9 +76,9 @@ export async function confirmed(question: string): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   try {
     // Ctrl-C and Ctrl-D answer no.
-    const answer = await terminal.question(`${printableTables(question)} [y/N] `).catch(() => '\n')
-    if (/^y(?:es)?$/i.test(answer.trim())) return true
-    if (answer === '\n') note('')
+    const typed = await terminal.question(`${printableTables(question)} [y/N] `).catch(() => '\n')
+    if (/^y(?:es)?$/i.test(typed.trim())) return true
+    if (typed === '\n') note('')
     note('Nothing was changed')
     return false
   } finally {

@@ -42,7 +42,7 @@ export async function createTopic(cluster: Cluster, name: string, options: Topic
 }
 
 export async function listTopics(cluster: Cluster): Promise<TopicListing[]> {
-  // Unlike the cache, the answer also has the topics that have no leader yet.
+  // Unlike the cache, the response also has the topics that have no leader yet.
   const { topics } = await cluster.retrying(() => cluster.refresh(null))
   return topics
     .flatMap(({ name, isInternal, partitions }) =>

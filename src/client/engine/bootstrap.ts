@@ -1,6 +1,6 @@
 import { machinesOf, within } from '../../foundation/platform/index.ts'
 import { BrokerConnection, type ConnectionOptions } from './connection.ts'
-import { firstAnswer } from './first-answer.ts'
+import { firstResponse } from './first-response.ts'
 
 const lookUpMs = 2000
 
@@ -28,7 +28,7 @@ export async function connectToBootstrap(options: ConnectionOptions, silenceMs: 
   if ((await within(timers, silenceMs, settled)) === 'connected' || signal?.aborted) return await byName
   const machines = await within(timers, lookUpMs, machinesOf(platform.network, options.host))
   if (machines === 'overdue' || !machines?.length) return await byName
-  const result = await firstAnswer(timers, [undefined, ...machines], silenceMs, (ipAddress) =>
+  const result = await firstResponse(timers, [undefined, ...machines], silenceMs, (ipAddress) =>
     ipAddress === undefined || signal?.aborted ? byName : open(ipAddress),
   ).catch((error: unknown) => {
     abortAll()
@@ -36,5 +36,5 @@ export async function connectToBootstrap(options: ConnectionOptions, silenceMs: 
   })
   if ('faults' in result) throw result.faults[0]
   for (const [ipAddress, attempt] of attempts) if (ipAddress !== result.candidate) attempt.abort()
-  return result.answer
+  return result.response
 }

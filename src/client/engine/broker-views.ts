@@ -27,23 +27,23 @@ interface Survey {
   readonly silenceMs: number
   /** The wait for silent brokers while the newest view is not confirmed. */
   readonly timeoutMs: number
-  /** Undefined if the broker has no usable answer. */
+  /** Undefined if the broker has no usable response. */
   ask(address: Address): Promise<BrokerView | undefined>
 }
 
-/** Asks `addresses`, and every broker that an answer lists. Among equal views `first` wins. */
+/** Asks `addresses`, and every broker that a response lists. Among equal views `first` wins. */
 export function compareViews(first: BrokerView, survey: Survey): Promise<Comparison> {
   const { promise, resolve, reject } = Promise.withResolvers<Comparison>()
   const views = [first]
   const asked = new Set([addressText(first.address)])
   let [pendingCount, isOverdue, isOver] = [0, false, false]
   const check = () => {
-    const answered = new Set(views.map(({ address }) => addressText(address)))
-    const hasAllAnswers = ({ metadata: { brokers } }: BrokerView) =>
-      brokers.length > 1 && brokers.every((broker) => answered.has(addressText(broker)))
-    if (pendingCount > 0 && !isOverdue && !views.some(hasAllAnswers)) return
+    const responded = new Set(views.map(({ address }) => addressText(address)))
+    const hasAllResponses = ({ metadata: { brokers } }: BrokerView) =>
+      brokers.length > 1 && brokers.every((broker) => responded.has(addressText(broker)))
+    if (pendingCount > 0 && !isOverdue && !views.some(hasAllResponses)) return
     const comparison = compare(views)
-    if (pendingCount === 0 || hasAllAnswers(comparison.newest) || (isOverdue && comparison.isConfirmed))
+    if (pendingCount === 0 || hasAllResponses(comparison.newest) || (isOverdue && comparison.isConfirmed))
       resolve(comparison)
   }
   const askAll = (addresses: readonly Address[]) => {
@@ -51,11 +51,11 @@ export function compareViews(first: BrokerView, survey: Survey): Promise<Compari
       if (asked.has(addressText({ host, port }))) continue
       asked.add(addressText({ host, port }))
       pendingCount++
-      survey.ask({ host, port }).then(onAnswer).catch(reject)
+      survey.ask({ host, port }).then(onResponse).catch(reject)
     }
     check()
   }
-  const onAnswer = (view: BrokerView | undefined) => {
+  const onResponse = (view: BrokerView | undefined) => {
     if (isOver) return
     pendingCount--
     if (view === undefined || view.metadata.clusterId !== first.metadata.clusterId) return check()
@@ -93,8 +93,8 @@ function compare(views: readonly BrokerView[]): Comparison {
     view.metadataOffset - other.metadataOffset
   const newest = views.reduce((best, view) => (leadOf(view, best) > 0 ? view : best))
   const { brokers } = newest.metadata
-  const answered = new Set(views.map(({ address }) => addressText(address)))
-  const silentIds = brokers.filter((broker) => !answered.has(addressText(broker))).map(({ nodeId }) => nodeId)
+  const responded = new Set(views.map(({ address }) => addressText(address)))
+  const silentIds = brokers.filter((broker) => !responded.has(addressText(broker))).map(({ nodeId }) => nodeId)
   const isConfirmed = brokers.length <= 1 || brokers.length - silentIds.length > silentIds.length
   return { newest, views: [...views], silentIds, isConfirmed }
 }

@@ -29,7 +29,7 @@ import {
   RequestRefusedError,
   UnconfirmedViewError,
 } from './errors.ts'
-import { firstAnswer } from './first-answer.ts'
+import { firstResponse } from './first-response.ts'
 import { KnownTopics, type Origin } from './known-topics.ts'
 import { type Address, type MetadataBroker, MetadataBrokers } from './metadata-brokers.ts'
 import { SecurityError } from './security-faults.ts'
@@ -73,7 +73,7 @@ export class ClusterView {
   readonly topics: KnownTopics
   readonly metadataBrokers: MetadataBrokers
   clusterId: string | null = null
-  metadataAnswers = 0
+  metadataResponses = 0
   /** The broker that has named each coordinator, by kind and key. */
   readonly #coordinatorSources = new Map<string, Address>()
   #crossCheckedAtMs: number
@@ -101,14 +101,14 @@ export class ClusterView {
         throw error
       }
     }
-    const result = await firstAnswer(this.#host.timers, this.#candidates(), silenceMs, (address) =>
+    const result = await firstResponse(this.#host.timers, this.#candidates(), silenceMs, (address) =>
       this.#host.askAt(address, askOn),
     )
-    if ('answer' in result) {
-      const answer = { address: result.candidate, ...result.answer }
-      // A late answer must not undo a choice that was made meanwhile.
-      if (!this.#host.isClosed() && this.metadataBrokers.current === before) this.metadataBrokers.onAnswer(answer)
-      return answer
+    if ('response' in result) {
+      const response = { address: result.candidate, ...result.response }
+      // A late response must not undo a choice that was made meanwhile.
+      if (!this.#host.isClosed() && this.metadataBrokers.current === before) this.metadataBrokers.onResponse(response)
+      return response
     }
     callFault ??= result.faults.find((fault) => fault instanceof SecurityError)
     const text = [...new Set(result.faults.map(connectionFaultText))].join('; ')
@@ -119,20 +119,22 @@ export class ClusterView {
   async askWilling<T extends { readonly errorCode: number } | undefined>(
     ask: (connection: BrokerConnection) => Promise<T>,
   ): Promise<{ readonly address: Address; readonly value: T }> {
-    const answer = await this.askAny(ask, askAnotherAfterMs)
-    if (answer.value !== undefined && answer.value.errorCode !== ErrorCode.NONE)
-      this.metadataBrokers.distrust(answer.address)
-    return answer
+    const response = await this.askAny(ask, askAnotherAfterMs)
+    if (response.value !== undefined && response.value.errorCode !== ErrorCode.NONE)
+      this.metadataBrokers.distrust(response.address)
+    return response
   }
 
   /** Asks once. Afterwards `brokers` has the coordinator's address. */
   async coordinatorIdOf(key: string, kind: CoordinatorRole['kind'] = 'group'): Promise<number> {
-    const { address, value: answer } = await this.askWilling((connection) => findCoordinator(connection, { kind, key }))
-    expectNoError(`Coordinator of ${kind} ${key}`, answer.errorCode, answer.errorMessage)
-    this.brokers.set(answer.nodeId, { host: answer.host, port: answer.port })
+    const { address, value: response } = await this.askWilling((connection) =>
+      findCoordinator(connection, { kind, key }),
+    )
+    expectNoError(`Coordinator of ${kind} ${key}`, response.errorCode, response.errorMessage)
+    this.brokers.set(response.nodeId, { host: response.host, port: response.port })
     if (this.#coordinatorSources.size >= maxCoordinatorSources) this.#coordinatorSources.clear()
     this.#coordinatorSources.set(`${kind} ${key}`, address)
-    return answer.nodeId
+    return response.nodeId
   }
 
   distrustSourceOf(subject: { readonly topic: string } | CoordinatorRole): void {
@@ -147,14 +149,14 @@ export class ClusterView {
   async fetchMetadata(names: readonly string[] | null, create: boolean): Promise<MetadataResponse> {
     const silenceMs = names === null ? listingSilenceMs : askAnotherAfterMs
     const ask = (connection: BrokerConnection) => askMetadata(connection, names, create)
-    let answer = await this.askAny(ask, silenceMs)
-    if (answer.value.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) {
+    let response = await this.askAny(ask, silenceMs)
+    if (response.value.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) {
       // KIP-1102: the bootstrap addresses now lead elsewhere.
       this.#host.retireAll()
       this.brokers.clear()
-      answer = await this.askAny(ask, silenceMs)
+      response = await this.askAny(ask, silenceMs)
     }
-    const metadata = await this.#accept(answer.address, answer.value, names)
+    const metadata = await this.#accept(response.address, response.value, names)
     this.crossCheck('routine')
     return metadata
   }
@@ -226,8 +228,8 @@ export class ClusterView {
         await this.refreshAt(connection, [])
         if (!this.brokers.has(nodeId)) lost = 'serves the cluster'
       } else if ('key' in role) {
-        const answer = await findCoordinator(connection, role)
-        if (answer.errorCode === 0 && answer.nodeId !== nodeId) lost = `coordinates ${role.kind} ${role.key}`
+        const response = await findCoordinator(connection, role)
+        if (response.errorCode === 0 && response.nodeId !== nodeId) lost = `coordinates ${role.kind} ${role.key}`
       } else {
         const names = [...new Set(role.partitions.map(({ topic }) => topic))]
         await this.refreshAt(connection, names)
@@ -240,7 +242,7 @@ export class ClusterView {
         if (moved !== undefined) lost = `leads ${partitionName(moved)}`
       }
       // The questions that follow go to the broker that knows of the change.
-      if (lost !== undefined && !this.#host.isClosed()) this.metadataBrokers.onAnswer({ address, connection })
+      if (lost !== undefined && !this.#host.isClosed()) this.metadataBrokers.onResponse({ address, connection })
       return lost
     } catch {
       return undefined // the pending call has its own timeout
@@ -276,7 +278,7 @@ export class ClusterView {
     return comparison
   }
 
-  /** Learns from one broker's answer, or from all brokers if it may be outdated. Returns the newest that is known. */
+  /** Learns from one broker's response, or from all brokers if it may be outdated. Returns the newest that is known. */
   async #accept(
     source: Address,
     metadata: MetadataResponse,
@@ -303,16 +305,16 @@ export class ClusterView {
     return { ...metadata, brokers, topics: this.topics.corrected(metadata.topics) }
   }
 
-  /** Returns false if the answer is older than the cache. A refusal of the whole request throws a retriable error. */
+  /** Returns false if the response is older than the cache. A refusal of the whole request throws a retriable error. */
   #learn(metadata: MetadataResponse, origin: Origin): boolean {
     if (metadata.errorCode !== ErrorCode.NONE) {
       const reason = `The broker answers ${errorName(metadata.errorCode)}`
       throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE, reason)
     }
     this.clusterId = metadata.clusterId
-    this.metadataAnswers++
+    this.metadataResponses++
     const isFresh = this.topics.learn(metadata, origin)
-    // An old answer may lack a leader that the cache names.
+    // An old response may lack a leader that the cache names.
     if (isFresh) this.brokers.clear()
     for (const { nodeId, host, port } of metadata.brokers) {
       if (!this.brokers.has(nodeId)) this.brokers.set(nodeId, { host, port })

@@ -152,9 +152,9 @@ export class Cluster {
     return this.#view.clusterId
   }
 
-  /** The number of answers that have entered the cache of topics. */
-  get metadataAnswers(): number {
-    return this.#view.metadataAnswers
+  /** The number of responses that have entered the cache of topics. */
+  get metadataResponses(): number {
+    return this.#view.metadataResponses
   }
 
   /** A connection to any broker. */
@@ -164,7 +164,7 @@ export class Cluster {
     return await this.askAny(async (connection) => connection)
   }
 
-  /** Runs `ask` on any broker, and on further ones while it gets no answer. So `ask` must be harmless to repeat. */
+  /** Runs `ask` on any broker, and on further ones while it gets no response. So `ask` must be harmless to repeat. */
   async askAny<T>(ask: (connection: BrokerConnection) => Promise<T>, silenceMs = askAnotherAfterMs): Promise<T> {
     return (await this.#view.askAny(ask, silenceMs)).value
   }
@@ -234,12 +234,12 @@ export class Cluster {
     return this.#view.topics.get(name) ?? (await this.retrying(() => this.#fetchTopic(name, options.create ?? false)))
   }
 
-  /** The cached metadata. Undefined after `forgetTopics`, and if the last answer had an error for the topic. */
+  /** The cached metadata. Undefined after `forgetTopics`, and if the last response had an error for the topic. */
   cachedTopic(name: string): TopicMetadata | undefined {
     return this.#view.topics.get(name)
   }
 
-  /** The last metadata that an answer had, also after `forgetTopics`. */
+  /** The last metadata that a response had, also after `forgetTopics`. */
   lastKnownTopic(name: string): TopicMetadata | undefined {
     return this.#view.topics.last(name)
   }
@@ -539,15 +539,15 @@ export class Cluster {
   }
 
   async #fetchTopic(name: string, create: boolean): Promise<TopicMetadata> {
-    const answerIn = ({ topics }: MetadataResponse) => topics.find((each) => each.name === name)
-    let answer = answerIn(await this.#view.fetchMetadata([name], create))
+    const topicIn = ({ topics }: MetadataResponse) => topics.find((each) => each.name === name)
+    let response = topicIn(await this.#view.fetchMetadata([name], create))
     // The topic may have been created since this broker was cut off.
-    if (answer?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create && !this.#view.isSoleBroker)
-      answer = answerIn(await this.#view.learnNewest([name]))
+    if (response?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create && !this.#view.isSoleBroker)
+      response = topicIn(await this.#view.learnNewest([name]))
     // A missing topic is reported at once. Only a topic that was just created may take a moment to appear.
-    const missing = answer?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create
+    const missing = response?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create
     if (missing) throw await this.unknownTopic(name)
-    expectNoError(`Topic ${name}`, answer?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    expectNoError(`Topic ${name}`, response?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     return this.#view.topics.last(name)!
   }
 

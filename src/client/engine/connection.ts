@@ -181,7 +181,7 @@ export class BrokerConnection {
     return response
   }
 
-  /** A request without an answer. */
+  /** A request without a response. */
   send<Request extends ApiMessage>(api: Api<Request>, body: MessageInput<Request>): void {
     this.#client.send(api, this.#version(api as Api), body)
   }

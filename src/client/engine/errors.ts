@@ -136,7 +136,7 @@ export function connectionFaultText(error: unknown): string {
   if (error instanceof NetworkError && error.operation === 'connect') return connectFaultText(error)
   if (error instanceof KafkaClientError && error.cause instanceof FrameError) {
     const address = error.message.slice(0, error.message.indexOf(': '))
-    return `${address} does not speak Kafka: ${foreignAnswer(error.cause.length)}`
+    return `${address} does not speak Kafka: ${foreignResponse(error.cause.length)}`
   }
   return messageOf(error)
 }
@@ -186,8 +186,8 @@ function connectionAdvice(error: unknown, { address, security, isRemote }: Conne
   return wasDropped ? `It may be another program, or a listener that requires TLS or a login (${security})` : undefined
 }
 
-/** Guesses the peer's protocol from the first four bytes of its answer, which were read as a length. */
-function foreignAnswer(length: number): string {
+/** Guesses the peer's protocol from the first four bytes of its response, which were read as a length. */
+function foreignResponse(length: number): string {
   const text = Buffer.alloc(4)
   text.writeInt32BE(length)
   if (text.toString('latin1') === 'HTTP') return 'it responds in HTTP. Which port does the broker listen on?'

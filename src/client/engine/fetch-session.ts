@@ -38,7 +38,7 @@ export class FetchSession {
   /** The broker's copy, by `partitionName`. */
   readonly #known = new Map<string, RawPosition>()
   #knownShape = ''
-  /** Partitions whose last answer was an error. They are named again, so that the broker answers for them. */
+  /** Partitions whose last response was an error. They are named again, so that the broker answers for them. */
   readonly #failed = new Set<string>()
 
   /** `positions` names each partition once. `shape` stands for what holds for all partitions: the request's version, and their size limit. */

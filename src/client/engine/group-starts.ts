@@ -158,9 +158,9 @@ async function endsOf(cluster: Cluster, topicPartitions: readonly TopicPartition
   const ends = new Map<string, unknown>()
   for (let left = topicPartitions; ; await pause(timers, pollMs, { keepsAlive: true })) {
     caller.throwIfAborted()
-    const answers = await probeOffsets(cluster, left, latest)
+    const results = await probeOffsets(cluster, left, latest)
     for (const name of left.map((topicPartition) => partitionName(topicPartition))) {
-      if (answers.has(name)) ends.set(name, answers.get(name))
+      if (results.has(name)) ends.set(name, results.get(name))
       else ends.delete(name)
     }
     left = left.filter((topicPartition) => typeof (ends.get(partitionName(topicPartition)) ?? 0) !== 'number')

@@ -2,7 +2,7 @@
  * client: the engine of `rookery/client`, the queue, the command and the console. It works with any Kafka cluster.
  *
  *   cluster.ts     `Cluster` holds the connections and retries; the producer and the consumers use it
- *                  first-answer.ts asks a second broker when one is silent; known-topics.ts caches the metadata
+ *                  first-response.ts asks a second broker when one is silent; known-topics.ts caches the metadata
  *                  cluster-view.ts asks for metadata: metadata-brokers.ts chooses the broker, and broker-views.ts compares all
  *                  awake-time.ts and silence.ts keep blocking, quotas and slow links out of the timeouts
  *                  request-limits.ts says when a change needs several requests
@@ -197,7 +197,7 @@ export {
   groupByTopic,
   latest,
   listOffsets,
-  type OffsetAnswer,
+  type OffsetResult,
   probeOffsets,
 } from './offsets.ts'
 export {

@@ -39,19 +39,19 @@ interface Entry {
   isCurrent: boolean
   /** The broker that has told the topic's state. */
   source: Address
-  /** The time of the last answer that named the topic. */
+  /** The time of the last response that named the topic. */
   toldAtMs: number
   /** That broker has said that the topic does not exist. */
   isMissing: boolean
   /** A partition has changed its leader without a new epoch. */
   readonly hasFloatingLeaders: boolean
-  /** Start of the current run of answers that are older than `metadata`. */
+  /** Start of the current run of responses that are older than `metadata`. */
   staleSinceMs: number | undefined
 }
 
 /** After this time, older epochs are believed if the brokers confirm them: a rescued cluster has really gone back. */
 const maxStaleMs = 10_000
-/** A topic that no answer has named for this long is forgotten. Its next use asks again. */
+/** A topic that no response has named for this long is forgotten. Its next use asks again. */
 const maxIdleMs = 600_000
 
 /** A client's cache of topics. A broker with old metadata cannot take a partition back to an earlier leader epoch. */
@@ -97,7 +97,7 @@ export class KnownTopics {
   }
 
   /**
-   * True if one broker's word is not enough for this answer. Topic ids have no order, so a broker that differs from another
+   * True if one broker's word is not enough for this response. Topic ids have no order, so a broker that differs from another
    * about a topic's id or existence may be ahead or behind. And epochs that stay older may mean that the cluster went back.
    */
   needsConfirmation({ topics }: MetadataResponse, source: Address, isComplete: boolean): boolean {
@@ -115,7 +115,7 @@ export class KnownTopics {
     })
   }
 
-  /** The topics of an answer that `learn` has found old, with the newest partitions that are known. */
+  /** The topics of a response that `learn` has found old, with the newest partitions that are known. */
   corrected(topics: MetadataResponse['topics']): MetadataResponse['topics'] {
     return topics.map((topic) => {
       const partitions = this.get(topic.name ?? '')?.partitions.map((each) => ({
@@ -131,14 +131,14 @@ export class KnownTopics {
     })
   }
 
-  /** Returns false if the answer is older than the cache. */
+  /** Returns false if the response is older than the cache. */
   learn({ topics }: MetadataResponse, origin: Origin): boolean {
     const { source, isComplete } = origin
     const listed = new Set(topics.map(({ name }) => name))
     this.#dropIdle(listed)
     if (isComplete) for (const name of this.#entries.keys()) if (!listed.has(name)) this.#entries.delete(name)
     let isFresh = true
-    for (const { name, topicId, errorCode, isInternal, partitions: answers } of topics) {
+    for (const { name, topicId, errorCode, isInternal, partitions: responses } of topics) {
       if (name === null) continue
       if (errorCode !== 0) {
         const entry = this.#entries.get(name)
@@ -149,7 +149,7 @@ export class KnownTopics {
         entry.staleSinceMs = undefined
         continue
       }
-      const partitions = answers.map((each) => ({
+      const partitions = responses.map((each) => ({
         partition: each.partitionIndex,
         leaderId: each.leaderId,
         leaderEpoch: each.leaderEpoch,
@@ -163,7 +163,7 @@ export class KnownTopics {
     return isFresh
   }
 
-  /** `named` are the topics of the present answer. */
+  /** `named` are the topics of the present response. */
   #dropIdle(named: ReadonlySet<string | null>): void {
     const nowMs = this.#clock.monotonic()
     for (const name of named) {

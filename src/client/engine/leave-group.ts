@@ -3,7 +3,7 @@ import { ClusterUnreachableError, RequestRefusedError } from './errors.ts'
 
 /** Leaving only saves the others the wait for the session's end, so a stop does not wait long for it. */
 export const maxLeaveMs = 10_000
-/** A leave that has no answer after this time is sent again. The time then doubles. */
+/** A leave that has no response after this time is sent again. The time then doubles. */
 const firstSilenceMs = 1000
 const retryMs = 100
 

@@ -128,8 +128,10 @@ async function askFor(cluster: Cluster, groupId: string, type: 'consumer' | 'sha
   const request = { groupIds: [groupId], includeAuthorizedOperations: false }
   const { ConsumerGroupDescribe: ofConsumers, ShareGroupDescribe: ofShares } = apis
   if (!coordinator.serves(type === 'share' ? ofShares : ofConsumers)) return undefined
-  const answer = await (type === 'share' ? coordinator.call(ofShares, request) : coordinator.call(ofConsumers, request))
-  return answer.groups[0]
+  const response = await (type === 'share'
+    ? coordinator.call(ofShares, request)
+    : coordinator.call(ofConsumers, request))
+  return response.groups[0]
 }
 
 function identityOf({ memberId, clientId, clientHost }: Record<'memberId' | 'clientId' | 'clientHost', string>) {

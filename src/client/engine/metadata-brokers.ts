@@ -55,7 +55,7 @@ export class MetadataBrokers {
     return [...byKey].sort(([left], [right]) => rank(left) - rank(right)).map(([, address]) => address)
   }
 
-  /** The broker's answer was old, or has led to a failure. `isDropped`: the newest metadata does not list the broker. */
+  /** The broker's response was old, or has led to a failure. `isDropped`: the newest metadata does not list the broker. */
   distrust(address: Address, { isDropped = false } = {}): void {
     const key = addressText(address)
     const untilMs = isDropped ? this.#clock.monotonic() + droppedMs : (this.#distrusted.get(key) ?? 0)
@@ -76,7 +76,7 @@ export class MetadataBrokers {
   }
 
   /** A broker that is known to be dropped may stand in for a slow one, but the next question goes to the others again. */
-  onAnswer({ address, connection }: MetadataBroker): void {
+  onResponse({ address, connection }: MetadataBroker): void {
     if (connection === this.current?.connection) return
     if (!this.isDropped(address) || this.current?.connection.isOpen !== true) this.current = { address, connection }
   }

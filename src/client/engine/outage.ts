@@ -13,7 +13,7 @@ export interface OutageOptions {
   readonly lasting?: Set<Outage> | undefined
 }
 
-/** A consumer whose heartbeat has had no answer for this long counts as disconnected. */
+/** A consumer whose heartbeat has had no response for this long counts as disconnected. */
 export const maxSilenceMs = 10_000
 
 const minDelayMs = 50

@@ -109,10 +109,10 @@ export async function explainMissingLogin(
   options: KafkaClientOptions,
 ): Promise<SecurityError | undefined> {
   if (options.security?.login !== undefined || !isHangUp(error)) return undefined
-  const answer = await probe(options, (client) => client.request(apis.SaslHandshake, 1, { mechanism: 'NONE' }))
-  if (answer instanceof Error || answer.errorCode !== ErrorCode.UNSUPPORTED_SASL_MECHANISM) return undefined
+  const response = await probe(options, (client) => client.request(apis.SaslHandshake, 1, { mechanism: 'NONE' }))
+  if (response instanceof Error || response.errorCode !== ErrorCode.UNSUPPORTED_SASL_MECHANISM) return undefined
   const protocol = options.security?.tls === undefined ? 'SASL_PLAINTEXT' : 'SASL_SSL'
-  const reason = `${addressText(options)} requires a login with ${answer.mechanisms.join(' or ')}`
+  const reason = `${addressText(options)} requires a login with ${response.mechanisms.join(' or ')}`
   return new SecurityError(
     'login',
     reason,

@@ -21,24 +21,24 @@ export class Silence {
   /** On the real clock. */
   throttledUntilMs = Number.NEGATIVE_INFINITY
   readonly #options: SilenceOptions
-  #answeredAtMs: number
-  #answeredBytes = 0
+  #respondedAtMs: number
+  #respondedBytes = 0
 
   constructor(options: SilenceOptions) {
     this.#options = options
-    this.#answeredAtMs = options.time.clock.monotonic()
+    this.#respondedAtMs = options.time.clock.monotonic()
   }
 
   /** The time since the last response, or since the end of its throttle. Negative during the throttle. */
   get durationMs(): number {
     const { clock, time } = this.#options
-    return Math.min(time.clock.monotonic() - this.#answeredAtMs, clock.monotonic() - this.throttledUntilMs)
+    return Math.min(time.clock.monotonic() - this.#respondedAtMs, clock.monotonic() - this.throttledUntilMs)
   }
 
   onResponse({ throttleTimeMs = 0 }: { readonly throttleTimeMs?: number }): void {
     const { clock, time, receivedBytes } = this.#options
-    this.#answeredAtMs = time.clock.monotonic()
-    this.#answeredBytes = receivedBytes()
+    this.#respondedAtMs = time.clock.monotonic()
+    this.#respondedBytes = receivedBytes()
     if (throttleTimeMs > 0) this.throttledUntilMs = clock.monotonic() + throttleTimeMs
   }
 
@@ -47,7 +47,7 @@ export class Silence {
     const { time, receivedBytes, onSilent } = this.#options
     let seenBytes = receivedBytes()
     const check = () => {
-      const isArriving = receivedBytes() - Math.max(seenBytes, this.#answeredBytes) >= minProgressBytes
+      const isArriving = receivedBytes() - Math.max(seenBytes, this.#respondedBytes) >= minProgressBytes
       const leftMs = Math.max(isArriving ? silenceMs : 0, silenceMs - this.durationMs)
       seenBytes = receivedBytes()
       if (leftMs >= 1) timer = time.timers.set(leftMs, check)

@@ -15,7 +15,7 @@ export interface JobProgress {
 
 type ListedJob = JobSurvey['listed'][number] & { readonly error?: unknown }
 
-export interface LeaderAnswer extends TopicPartition {
+export interface LeaderResponse extends TopicPartition {
   /** Null if the broker does not tell it, as Kafka doesn't. */
   readonly acquired: number | null
   /** Null also if the user may not read the topic, or the group has not read the partition. */
@@ -33,52 +33,54 @@ export async function askLeaders(
   partitions: readonly TopicPartition[],
   maxListedJobs: number,
   isUnread = false,
-): Promise<LeaderAnswer[]> {
+): Promise<LeaderResponse[]> {
   const question = { groupId, maxListedJobs, isUnread }
   const leaders = await groupByLeader(cluster, partitions)
-  const answers = await ask(cluster, leaders, question)
-  if (answers.every(({ jobs }) => jobs !== null)) return answers
+  const responses = await ask(cluster, leaders, question)
+  if (responses.every(({ jobs }) => jobs !== null)) return responses
   // A broker that no longer leads answers without an error, so nothing else would renew the metadata.
   await cluster.retrying(() => cluster.refresh([partitions[0]!.topic]))
   const present = await groupByLeader(cluster, partitions)
-  return JSON.stringify([...present]) === JSON.stringify([...leaders]) ? answers : await ask(cluster, present, question)
+  return JSON.stringify([...present]) === JSON.stringify([...leaders])
+    ? responses
+    : await ask(cluster, present, question)
 }
 
 async function ask(
   cluster: Cluster,
   leaders: ReadonlyMap<number, readonly TopicPartition[]>,
   { groupId, maxListedJobs, isUnread }: { groupId: string; maxListedJobs: number; isUnread: boolean },
-): Promise<LeaderAnswer[]> {
-  const answers: LeaderAnswer[] = []
+): Promise<LeaderResponse[]> {
+  const responses: LeaderResponse[] = []
   for (const [leaderId, led] of leaders) {
     const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]
     const leader = await cluster.whileListed(leaderId)
     const request = { groups: [{ groupId, topics }], asksLeader: true, maxListedJobs, isUnread }
-    const answered = (await leader.call(apis.DescribeShareGroupOffsets, request)).groups[0]?.topics[0]?.partitions ?? []
+    const response = (await leader.call(apis.DescribeShareGroupOffsets, request)).groups[0]?.topics[0]?.partitions ?? []
     for (const { topic, partition } of led) {
-      const answer = answered.find((each) => each.partitionIndex === partition)
-      const { acquired = -1, jobs = null, progress = null } = answer ?? {}
-      answers.push({ topic, partition, acquired: acquired < 0 ? null : acquired, jobs, progress })
+      const result = response.find((each) => each.partitionIndex === partition)
+      const { acquired = -1, jobs = null, progress = null } = result ?? {}
+      responses.push({ topic, partition, acquired: acquired < 0 ? null : acquired, jobs, progress })
     }
   }
-  return answers
+  return responses
 }
 
 /** Null unless every leader has told its part. */
-export function progressOf(answers: readonly LeaderAnswer[]): JobProgress | null {
+export function progressOf(responses: readonly LeaderResponse[]): JobProgress | null {
   const sum = { done: 0, failed: 0, longestLockMs: 0 }
-  for (const { progress } of answers) {
+  for (const { progress } of responses) {
     if (progress === null) return null
     sum.done += progress.done
     sum.failed += progress.failed
     sum.longestLockMs = Math.max(sum.longestLockMs, progress.longestLockMs)
   }
-  return answers.length === 0 ? null : sum
+  return responses.length === 0 ? null : sum
 }
 
 /** The listed jobs of one state. `target` is the topic that they run in. */
-export function listedJobs(answers: readonly LeaderAnswer[], state: string, target: string): OpenJob[] {
-  return answers.flatMap(({ jobs, topic, partition }) =>
+export function listedJobs(responses: readonly LeaderResponse[], state: string, target: string): OpenJob[] {
+  return responses.flatMap(({ jobs, topic, partition }) =>
     (jobs?.listed ?? [])
       .filter((job) => job.state === state)
       .map(({ offset, id, timestamp, attempts, repeat, zone, valueStart, runningMs, isDue, error }) => ({

@@ -24,7 +24,7 @@ export type JobChange = MessageInput<typeof ownApis.ChangeJobs.request>['changes
 
 export interface Changed extends Omit<ChangeJobsResponse['results'][number], 'outcomes'> {
   readonly outcomes: readonly ChangeOutcome[]
-  /** An earlier request got no answer. So a job that is `gone` may be gone because of this very change. */
+  /** An earlier request got no response. So a job that is `gone` may be gone because of this very change. */
   readonly isRepeat: boolean
 }
 
@@ -40,7 +40,7 @@ export class OutcomeUnknownError extends RookeryError {
 
 interface Asked {
   readonly change: JobChange
-  readonly answer: Deferred<Changed>
+  readonly response: Deferred<Changed>
 }
 
 const changesPerRequest = 500
@@ -64,18 +64,18 @@ export class LeaderChanges {
     this.#partition = partition
   }
 
-  /** Rejects with `OutcomeUnknownError` if the leader may have made the change, and no answer has come in time. */
+  /** Rejects with `OutcomeUnknownError` if the leader may have made the change, and no response has come in time. */
   ask(change: JobChange): Promise<Changed> {
-    const answer = deferred<Changed>()
-    if (this.#asked.push({ change, answer }) === 1) void this.#sendAll()
-    return answer.promise
+    const response = deferred<Changed>()
+    if (this.#asked.push({ change, response }) === 1) void this.#sendAll()
+    return response.promise
   }
 
   async #sendAll(): Promise<void> {
     await nextTurn(this.#cluster.platform.timers)
     for (const asked of chunksOf(this.#asked.splice(0), changesPerRequest)) {
       this.#send(asked).catch((error: unknown) => {
-        for (const { answer } of asked) answer.reject(error)
+        for (const { response } of asked) response.reject(error)
       })
     }
   }
@@ -101,12 +101,12 @@ export class LeaderChanges {
         throw isRepeat && mayPass ? new OutcomeUnknownError(topicName, error) : error
       })
       for (const [index, result] of results.entries())
-        if (result.isDecided) open[index]!.answer.resolve({ ...(result as Omit<Changed, 'isRepeat'>), isRepeat })
+        if (result.isDecided) open[index]!.response.resolve({ ...(result as Omit<Changed, 'isRepeat'>), isRepeat })
       open = open.filter((_, index) => !results[index]!.isDecided)
       const nowMs = cluster.awake.clock.monotonic()
       if (open.length < results.length) deadlineMs = nowMs + cluster.timeoutMs
       if (nowMs < deadlineMs) continue
-      const error = unansweredError(cluster, topicName, 'change')
+      const error = noResponseError(cluster, topicName, 'change')
       throw isRepeat ? new OutcomeUnknownError(topicName, error) : error
     }
   }
@@ -150,7 +150,7 @@ async function askServed(leader: BrokerConnection) {
   return served.getOrInsert(leader, response ?? { changesJobs: false, clearsJobs: false })
 }
 
-export function unansweredError({ timeoutMs }: Cluster, topic: string, kind: 'lookup' | 'change'): RequestRefusedError {
+export function noResponseError({ timeoutMs }: Cluster, topic: string, kind: 'lookup' | 'change'): RequestRefusedError {
   const causes =
     'Its leader may be loading it, a producer may have an open transaction in it, or a batch may be damaged'
   const message = `A ${kind} of a job got no answer within ${timeoutMs} ms. ${causes}. \`rookery doctor\` can tell`

@@ -1,5 +1,5 @@
 import { suggested } from '../../foundation/base/index.ts'
-import type { LeaderAnswer } from './job-surveys.ts'
+import type { LeaderResponse } from './job-surveys.ts'
 
 /** A limit that a schedule topic is near to, or has reached. */
 interface ScheduleFill {
@@ -22,15 +22,15 @@ const limits = [
   { key: 'schedule.max.pending', field: 'scheduled', noun: 'pending ids', jobs: 'delayed jobs', other: '' },
 ] as const
 
-/** `answers` are from the leaders of the topic's partitions. */
+/** `responses` are from the leaders of the topic's partitions. */
 export function scheduleFillOf(
   topic: string,
   settingOf: (key: string) => string | null | undefined,
-  answers: readonly LeaderAnswer[],
+  responses: readonly LeaderResponse[],
 ): ScheduleFill[] {
   return limits.flatMap(({ key, field, noun, jobs, other }) => {
     const limit = Number(settingOf(key) ?? defaultLimit)
-    const count = Math.max(0, ...answers.map((each) => each.jobs?.[field] ?? 0))
+    const count = Math.max(0, ...responses.map((each) => each.jobs?.[field] ?? 0))
     if (count < warningShare * limit) return []
     const isFull = count >= limit
     const message = `${topic} has ${count} ${noun}, and ${key}=${limit}, ${isFull ? 'so it rejects' : 'at which it will reject'} new ${jobs}`

@@ -3,7 +3,7 @@ import { chunksOf, partitionName, type TopicPartition } from '../../foundation/b
 import { keptName, lookupLimits, parseKeptValue } from '../../foundation/jobs/index.ts'
 import type { JobSurvey } from '../../foundation/protocol/index.ts'
 import { type Cluster, earliest, latest, listOffsets } from '../engine/index.ts'
-import type { LeaderAnswer } from './job-surveys.ts'
+import type { LeaderResponse } from './job-surveys.ts'
 import type { KeptRecords } from './kept-records.ts'
 
 /** The unfinished offsets of a partition, for want of a survey. Null if they are unknown. */
@@ -27,9 +27,9 @@ export async function unreadLags(cluster: Cluster, partitions: readonly TopicPar
 }
 
 /** A partition without a survey is counted by its lag. */
-export function countsOf(partitions: readonly PartitionLag[], answers: readonly LeaderAnswer[], workers: number) {
+export function countsOf(partitions: readonly PartitionLag[], responses: readonly LeaderResponse[], workers: number) {
   const sums = { waiting: 0, running: 0, retrying: 0, deleted: 0, isWaitingExact: true, isRetryingExact: true }
-  const byPartition = new Map(answers.map((each) => [each.partition, each]))
+  const byPartition = new Map(responses.map((each) => [each.partition, each]))
   let [isWaitingKnown, isRunningKnown, isRetryingKnown] = [true, true, true]
   for (const { partition, lag, isUnread } of partitions) {
     const { jobs = null, acquired = null, mayHaveCancelled = [] } = byPartition.get(partition) ?? {}
@@ -60,10 +60,10 @@ export function countsOf(partitions: readonly PartitionLag[], answers: readonly 
  * Takes the cancelled jobs out of the surveys, since a group has those until a worker has passed over them. It also gives each
  * listed retry its error. `lastCancelMs` is -1 if no job was cancelled: a job that reached the queue after it needs no look.
  */
-export async function withStates(records: KeptRecords, answers: readonly LeaderAnswer[], lastCancelMs: number) {
+export async function withStates(records: KeptRecords, responses: readonly LeaderResponse[], lastCancelMs: number) {
   const maybeCancelled = ({ state, timestamp }: JobSurvey['listed'][number]) =>
     lastCancelMs >= 0 && (state === 'scheduled' || (state === 'waiting' && timestamp <= lastCancelMs))
-  const names = answers
+  const names = responses
     .flatMap(({ jobs }) => jobs?.listed ?? [])
     .flatMap((job) => {
       const kinds = [
@@ -76,8 +76,8 @@ export async function withStates(records: KeptRecords, answers: readonly LeaderA
     chunksOf(names, lookupLimits.namesPerLookup).map((some) => records.lookUp(null, some)),
   )
   const kept = new Map(found.flatMap((each) => [...each.kept]))
-  return answers.map(({ jobs, ...answer }): LeaderAnswer => {
-    if (jobs === null) return { ...answer, jobs }
+  return responses.map(({ jobs, ...response }): LeaderResponse => {
+    if (jobs === null) return { ...response, jobs }
     const errorOf = (token: string | null) => parseKeptValue(kept.get(keptName('run', token ?? ''))?.text ?? '{}').error
     const listed = jobs.listed
       .filter((job) => !(maybeCancelled(job) && kept.has(keptName('cancel', job.token ?? ''))))
@@ -88,6 +88,6 @@ export async function withStates(records: KeptRecords, answers: readonly LeaderA
       counts[state] -= own.length - listed.filter((job) => job.state === state).length
       return lastCancelMs >= 0 && own.length < jobs[state] && (own.length === 0 || maybeCancelled(own.at(-1)!))
     })
-    return { ...answer, jobs: { ...jobs, ...counts, listed }, mayHaveCancelled }
+    return { ...response, jobs: { ...jobs, ...counts, listed }, mayHaveCancelled }
   })
 }

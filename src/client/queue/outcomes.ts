@@ -85,7 +85,7 @@ export class Outcomes {
   ): Promise<void> {
     const { settings, consumer, platform, report } = this.#parts
     const { attempts = Number.POSITIVE_INFINITY } = retry
-    // The limit may have been raised. Only the decision to give up is worth waiting for the answer.
+    // The limit may have been raised. Only the decision to give up is worth waiting for the response.
     const refreshing = settings.refresh()
     if (job.attempt >= settings.deliveryLimit) await refreshing
     if (job.attempt >= settings.deliveryLimit) {

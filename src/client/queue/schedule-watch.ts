@@ -49,7 +49,7 @@ export class ScheduleWatch {
     this.confirm()
   }
 
-  /** Only a broker's answer changes the verdict. The producer reports an outage or a missing permission itself. */
+  /** Only a broker's response changes the verdict. The producer reports an outage or a missing permission itself. */
   async #read(): Promise<void> {
     const topics = [this.#target + scheduleSuffix]
     const [settings] = await describeTopicSettings(this.#cluster, topics, ['schedule.target']).catch(() => [])

@@ -59,7 +59,7 @@ export class ControllerActivation {
     this.#controller.loop.deactivate()
   }
 
-  /** Releases the answers that waited for entries up to `index`. */
+  /** Releases the responses that waited for entries up to `index`. */
   onStored(index: number): void {
     if (this.#controllerEpoch !== undefined) this.#controller.loop.onStored(index)
   }

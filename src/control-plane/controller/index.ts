@@ -1,10 +1,10 @@
 /**
  * controller: decides how metadata changes. Raft mode and ZooKeeper mode store the records and elect the controller.
  *
- * Main types, in reading order: `Decision` (records and an answer), the decisions themselves (`createTopics`,
+ * Main types, in reading order: `Decision` (records and a response), the decisions themselves (`createTopics`,
  * `registerBroker`, `fenceBroker`, `alterPartition` ...), `PartitionRules` (what follows from a change of a partition:
  * its leader, its eligible replicas, its epochs), `BrokerSessions` (broker liveness), `StepBacks` (sick brokers),
- * `ControllerLoop` (runs decisions on the head image and holds answers) over a `RecordSink`, `metadataRequests` (each
+ * `ControllerLoop` (runs decisions on the head image and holds responses) over a `RecordSink`, `metadataRequests` (each
  * request's shape, retry rule and decision), `ActiveController` (supplies the decisions' impure inputs),
  * `ControllerActivation` (its periodic work), `ReplicaReports` (what brokers have said about their logs).
  *
@@ -37,7 +37,7 @@
  * - A replica is dropped from a partition only while another is in sync and can lead (`PartitionRules.hasLiveCopy`).
  * - A broker that is fenced leads nothing. A new run of a broker never leads in an earlier leader epoch.
  * - A decision that changes a leader names its cause, and `loop/leader-changes.ts` logs and counts the change.
- * - Every answer, even to a read, waits until the records it depends on are stored.
+ * - Every response, even to a read, waits until the records it depends on are stored.
  *
  * Everything runs on the event loop of the active controller, called by `control-plane/coordination/`. A decision takes time in
  * proportion to the topics it concerns: to fence a broker, those that have a replica on it.
@@ -68,7 +68,7 @@ export { isActive } from './elections/partition-change.ts'
 export { reportReplicas } from './elections/replica-reports.ts'
 export { encodeReport } from './elections/report-codec.ts'
 export { updateFeatures } from './features.ts'
-export { type ControllerAnswer, ControllerLoop } from './loop/controller-loop.ts'
+export { ControllerLoop, type ControllerResponse } from './loop/controller-loop.ts'
 export { declareElectionMetrics } from './loop/leader-changes.ts'
 export type { AppendOutcome, RecordSink } from './loop/record-sink.ts'
 export { type Placement, placePartitions } from './placement/placement.ts'

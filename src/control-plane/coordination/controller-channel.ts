@@ -1,6 +1,6 @@
 import { type BrokerId, type Offset, shapes, type Uuid } from '../../foundation/base/index.ts'
 import {
-  type ControllerAnswer,
+  type ControllerResponse,
   metadataRequests,
   type RequestRow,
   type RequestTypes,
@@ -107,5 +107,5 @@ export interface ControllerChannel {
   ask<Kind extends ControllerRequestKind>(
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
 }

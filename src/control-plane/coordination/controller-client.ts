@@ -1,6 +1,6 @@
 import type { BrokerId } from '../../foundation/base/index.ts'
 import { type Clock, pause, type Timers } from '../../foundation/platform/index.ts'
-import type { ControllerAnswer } from '../controller/index.ts'
+import type { ControllerResponse } from '../controller/index.ts'
 import { type ControllerRequestKind, type ControllerRequests, controllerRequests } from './controller-channel.ts'
 import { CoordinationError } from './coordination-error.ts'
 import type { Gate } from './gate.ts'
@@ -32,8 +32,8 @@ const retryMs = 20
 /** Time that a replaced controller gets to report the outcome of a request that cannot be retried. */
 const formerControllerMs = 250
 
-/** The answer assumed when a replaced controller stays silent. */
-const replaced: ControllerAnswer<never> = { ok: false, reason: 'not-controller', mayBeStored: true }
+/** The response assumed when a replaced controller stays silent. */
+const replaced: ControllerResponse<never> = { ok: false, reason: 'not-controller', mayBeStored: true }
 
 /** Sends requests to the current controller, retries them, and waits until the local image has the result. */
 export class ControllerClient {
@@ -71,15 +71,15 @@ export class ControllerClient {
       if (controller === undefined) continue // lost again while awaiting
       const leftMs = Math.max(1, deadlineMs - platform.clock.monotonic())
       const asked = quorum.ask(controller, kind, request, leftMs)
-      const answer = await this.#answerOf(asked, controller, kind, deadlineMs)
-      if (answer.ok) {
-        onIndex?.(answer.index)
-        onController?.(controller, answer.release)
-        const isApplied = () => !waitsForImage || quorum.image.index >= answer.index
-        await gate.until(isApplied, imageDeadlineMs, `metadata entry ${answer.index}`)
-        return answer.response
+      const response = await this.#responseOf(asked, controller, kind, deadlineMs)
+      if (response.ok) {
+        onIndex?.(response.index)
+        onController?.(controller, response.release)
+        const isApplied = () => !waitsForImage || quorum.image.index >= response.index
+        await gate.until(isApplied, imageDeadlineMs, `metadata entry ${response.index}`)
+        return response.response
       }
-      if (answer.reason === 'overloaded') {
+      if (response.reason === 'overloaded') {
         throw new CoordinationError('overloaded', 'The controller is overloaded: too many requests are queued')
       }
       await pause(platform.timers, retryMs)
@@ -88,26 +88,26 @@ export class ControllerClient {
         throw new CoordinationError('timed-out', `Timed out waiting for a controller to accept ${kind}`)
       }
       // This comes after the pause, because a caller may ask again at once, and a call can fail without any I/O.
-      if (answer.mayBeStored && !controllerRequests[kind].isIdempotent) {
+      if (response.mayBeStored && !controllerRequests[kind].isIdempotent) {
         throw new CoordinationError('outcome-unknown', `The controller changed before ${kind} was stored`)
       }
     }
   }
 
-  /** Awaits the answer. Returns `replaced` if another node becomes leader first, since the old one may hang. */
-  async #answerOf<Answer>(
-    asked: Promise<Answer>,
+  /** Awaits the response. Returns `replaced` if another node becomes leader first, since the old one may hang. */
+  async #responseOf<Response>(
+    asked: Promise<Response>,
     controller: BrokerId,
     kind: ControllerRequestKind,
     deadlineMs: number,
-  ): Promise<Answer | typeof replaced> {
+  ): Promise<Response | typeof replaced> {
     const { quorum, gate, platform, brokerId } = this.#options
     const isReplaced = () => {
       const { leaderId } = quorum.state
       return controller !== brokerId && leaderId !== null && leaderId !== controller // a local one always answers
     }
-    const answer = await gate.valueOf(asked, deadlineMs, `the controller's response to ${kind}`, isReplaced)
-    if (answer !== undefined) return answer
+    const response = await gate.valueOf(asked, deadlineMs, `the controller's response to ${kind}`, isReplaced)
+    if (response !== undefined) return response
     if (controllerRequests[kind].isIdempotent) return replaced
     // A former controller that is alive can tell whether the request was stored.
     return await Promise.race([asked, pause(platform.timers, formerControllerMs).then(() => replaced)])

@@ -13,7 +13,7 @@
  * `peers/` has the CONTROLLER listener and the links to other nodes. Its `SilenceWatch` notices a silent node.
  *
  * Invariants:
- * - Listeners see every image once, in order, and before anyone gets an answer that rests on it.
+ * - Listeners see every image once, in order, and before anyone gets a response that rests on it.
  * - No image is published before it has this run's own registration: a leadership of a run before is never acted on.
  * - A request is answered when it is committed and this broker's image has it; a client that reads its own write finds
  *   it. Periodic heartbeats don't wait for the image, which a stalled disk holds back.

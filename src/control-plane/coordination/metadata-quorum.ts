@@ -1,5 +1,5 @@
 import type { BrokerId } from '../../foundation/base/index.ts'
-import type { BrokerRegistration, ControllerAnswer } from '../controller/index.ts'
+import type { BrokerRegistration, ControllerResponse } from '../controller/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from './controller-channel.ts'
 
@@ -20,7 +20,7 @@ export interface MetadataQuorum {
    */
   start(registration?: BrokerRegistration): Promise<void>
   /**
-   * Asks the controller on the node `controller`, which may be this one. A refusal is an answer, and so is that the
+   * Asks the controller on the node `controller`, which may be this one. A refusal is a response, and so is that the
    * node was not reached. Rejects when a decision has a bug, and when the quorum has ended on this node.
    */
   ask<Kind extends ControllerRequestKind>(
@@ -28,7 +28,7 @@ export interface MetadataQuorum {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
   /** See `Coordination.pingZooKeeper`. */
   pingZooKeeper?(): Promise<boolean>
   /** Transfers leadership to the most up-to-date voter. No effect without one, on a follower, or after a fault. */

@@ -68,7 +68,7 @@ export class SlowWrite {
 
   begin({ entriesToPersist, messages }: Ready): void {
     const isVote = messages.some(
-      (message) => message.type === 'vote' || (message.type === 'voteAnswer' && message.granted),
+      (message) => message.type === 'vote' || (message.type === 'voteResponse' && message.granted),
     )
     this.#write = { lastIndex: entriesToPersist.at(-1)?.index, isVote, ticks: 0, successor: undefined }
   }
@@ -110,9 +110,9 @@ export class SlowWrite {
     const isOverdue = write.ticks >= electionTicks / 2 && write.ticks < maxWriteTimeouts * electionTicks
     if (type === 'heartbeat' && isOverdue && core.hasVote) {
       const sender = { from: core.id, fromDirectoryId: core.directoryId }
-      send({ type: 'heartbeatAnswer', ...sender, to: from, term, isWriting: true })
+      send({ type: 'heartbeatResponse', ...sender, to: from, term, isWriting: true })
     }
-    if (type === 'appendAnswer') {
+    if (type === 'appendResponse') {
       const hasStored = message.rejection === null && write.lastIndex !== undefined && message.index >= write.lastIndex
       if (hasStored && hasVoter(core.membership, from, fromDirectoryId)) {
         write.successor ??= { id: from, sinceTicks: write.ticks }

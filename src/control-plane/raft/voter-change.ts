@@ -6,7 +6,7 @@
  *
  * Say that the voters are 1, 2 and 3, and that 3 is dead. An operator removes 2. The new majority would be both of 1 and 3, and
  * the quorum would be lost. So a removal waits until a majority of the remaining voters has answered, and fails after one
- * election timeout. Only answers after the request count. The leader's usual "heard recently" is no proof, because a new leader
+ * election timeout. Only responses after the request count. The leader's usual "heard recently" is no proof, because a new leader
  * begins by counting every voter as just heard.
  *
  * Adding has a similar trap: with 3 dead, a fourth voter with an empty log would be needed for each commit. So the new voter

@@ -166,10 +166,10 @@ class GrpcChannel implements RpcChannel {
         toBuffer,
         request,
         options,
-        (error, answer) => {
+        (error, response) => {
           this.#open.delete(call)
           if (error !== null) reject(this.#errorFrom(error))
-          else resolve(answer ?? Buffer.alloc(0))
+          else resolve(response ?? Buffer.alloc(0))
         },
       )
       this.#open.add(call)
@@ -347,13 +347,13 @@ interface UnaryCall {
   getPeer(): string
 }
 
-type UnaryAnswer = (error: { code: status; details: string } | null, answer?: Uint8Array) => void
+type UnaryResponse = (error: { code: status; details: string } | null, response?: Uint8Array) => void
 
 function callHandler(method: CallMethod, service: RpcService) {
-  return (call: UnaryCall, answer: UnaryAnswer): void => {
+  return (call: UnaryCall, respond: UnaryResponse): void => {
     void service.call(method, call.request, call.getPeer()).then(
-      (response) => answer(null, response),
-      (error: unknown) => answer(statusOf(error)),
+      (response) => respond(null, response),
+      (error: unknown) => respond(statusOf(error)),
     )
   }
 }

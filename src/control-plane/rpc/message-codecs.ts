@@ -14,7 +14,7 @@ export const nodeMessages: NodeMessages = {
   describeRequest: codec('DescribeRequest', 'Describe', 'request'),
   nodeDescription: codec('NodeDescription', 'Describe', 'response'),
   controllerRequest: codec('ControllerRequest', 'Ask', 'request'),
-  controllerAnswer: codec('ControllerAnswer', 'Ask', 'response'),
+  controllerResponse: codec('ControllerResponse', 'Ask', 'response'),
   followRequest: codec('FollowRequest', 'Follow', 'request'),
   metadataUpdate: codec('MetadataUpdate', 'Follow', 'response'),
 }

@@ -1,6 +1,6 @@
 import type { RpcError } from './errors.ts'
 
-/** Methods of `proto/node.proto` with one request and one answer. */
+/** Methods of `proto/node.proto` with one request and one response. */
 export type CallMethod = 'Describe' | 'Ask' | 'Follow'
 /** Methods with a stream of messages each way. */
 export type StreamMethod = 'Converse' | 'SendSnapshot'
@@ -33,7 +33,7 @@ export interface RpcListener {
 
 /** A node's request handlers. */
 export interface RpcService {
-  /** Returns the answer, or throws an `RpcError` for the caller. Other exceptions are reported as 'internal'. */
+  /** Returns the response, or throws an `RpcError` for the caller. Other exceptions are reported as 'internal'. */
   call(method: CallMethod, request: Buffer, remote: string): Promise<Uint8Array>
   /** A peer opened a stream. `stream` may be written at once. */
   stream(method: StreamMethod, stream: RpcStream, remote: string): RpcStreamHandlers

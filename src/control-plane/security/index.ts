@@ -4,7 +4,7 @@
  * Invariants:
  * - Users, ACLs and quotas are read from the metadata image. One decision reads one image.
  * - A client cannot tell an unknown user from a wrong password, or a hidden resource from a missing one.
- * - No password, key or token appears in a log line, an error or an answer.
+ * - No password, key or token appears in a log line, an error or a response.
  * - A security setting is obeyed or refused, never ignored.
  */
 

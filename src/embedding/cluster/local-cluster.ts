@@ -46,7 +46,7 @@ const placeholderPort = 9093
 const defaultReplicationFactor = 3
 /** Time for replicas to get in sync, at the start and in a reset. */
 const syncTimeout = { timeoutMs: 60_000 }
-/** Time for the first answer from another node. The start itself has no limit, because a busy machine may be slow. */
+/** Time for the first response from another node. The start itself has no limit, because a busy machine may be slow. */
 const contactTimeoutMs = 30_000
 
 /** The settings of node `id`. Throws `ConfigError`. */
@@ -212,7 +212,7 @@ export class LocalCluster {
     const overdue = deferred<never>()
     const check = () => {
       const ids = this.nodes.map(({ id }) => id)
-      const cutOff = this.nodes.filter(({ state, isAnswered }) => state === 'starting' && !isAnswered)
+      const cutOff = this.nodes.filter(({ state, hasResponse }) => state === 'starting' && !hasResponse)
       if (cutOff.length > 0) overdue.reject(unreachableError(cutOff, ids))
     }
     const timer = timers.set(contactTimeoutMs, check, { keepsAlive: true })

@@ -95,8 +95,8 @@ export class LocalNode {
   }
 
   /** True once another node has answered this one, in its present run. */
-  get isAnswered(): boolean {
-    return this.#run?.rpc.isAnswered === true
+  get hasResponse(): boolean {
+    return this.#run?.rpc.hasResponse === true
   }
 
   /** The client port: the same in each run. 0 before the first, and on a node that is no broker. */

@@ -30,7 +30,7 @@ const loopback = '127.0.0.1'
 /** gRPC for one node of an in-process cluster. It maps names to ports, honours cut links, and can be killed. */
 export class SwitchedRpc implements RpcNetwork {
   /** True once a call or a stream to another node has brought a message. */
-  isAnswered = false
+  hasResponse = false
   readonly #options: SwitchedRpcOptions
   /** Also those that are still opening, since a kill must close them too. */
   readonly #listeners = new Set<Promise<RpcListener>>()
@@ -105,7 +105,7 @@ export class SwitchedRpc implements RpcNetwork {
       const timer = timers.set(timeoutMs, () => reject(new RpcError('deadline-exceeded', `${host} is unreachable`)))
       way.pass(() => {
         const found = channel()
-        const answer = found?.call(method, request, timeoutMs) ?? Promise.reject(nobodyListens(host))
+        const response = found?.call(method, request, timeoutMs) ?? Promise.reject(nobodyListens(host))
         const settle = (end: () => void) => {
           way.pass(() =>
             turnstile.pass(() => {
@@ -114,9 +114,9 @@ export class SwitchedRpc implements RpcNetwork {
             }),
           )
         }
-        answer.then(
+        response.then(
           (bytes) => {
-            this.isAnswered = true
+            this.hasResponse = true
             settle(() => resolve(bytes))
           },
           (error: unknown) => settle(() => reject(error)),
@@ -146,7 +146,7 @@ export class SwitchedRpc implements RpcNetwork {
       if (isCancelled) return
       stream = channel()?.openStream(method, {
         onMessage: (message) => {
-          this.isAnswered = true
+          this.hasResponse = true
           tell(() => handlers.onMessage(message))
         },
         onDrain: () => tell(() => handlers.onDrain?.()),

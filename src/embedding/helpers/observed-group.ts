@@ -17,10 +17,12 @@ export async function describeGroup(observation: Observation, groupId: string): 
   if (coordinator === undefined) return undefined
   if (coordinator === 'none') return dead
   // All are asked at once, so that a group which changes its type cannot slip between two questions.
-  const answers = await coordinator.unlessHalted(
+  const responses = await coordinator.unlessHalted(
     Promise.all([describeClassic, describeConsumers, describeShares].map((describe) => describe(coordinator, groupId))),
   )
-  return answers.find((answer) => typeof answer === 'object') ?? (answers.includes(undefined) ? undefined : dead)
+  return (
+    responses.find((response) => typeof response === 'object') ?? (responses.includes(undefined) ? undefined : dead)
+  )
 }
 
 /** 'none' until the first group creates the internal topic. Undefined while the coordinator does not serve. */

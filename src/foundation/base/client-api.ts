@@ -90,7 +90,7 @@ export interface ReceivedRecord<Value> {
 /** The result of `status()` of a consumer or a worker. */
 export interface ConsumerStatus {
   /**
-   * `disconnected`: heartbeats, fetches or commits have failed for 3 s, a heartbeat has had no answer for 10 s, or a topic of
+   * `disconnected`: heartbeats, fetches or commits have failed for 3 s, a heartbeat has had no response for 10 s, or a topic of
    * a consumer has been missing for 3 s. The state returns to `running` when the cause is gone.
    * `stopped` also follows a failure. A worker is never `paused` or `rebalancing`.
    */

@@ -16,7 +16,7 @@ const maxReadAheadBytes = 64 * 1024
  *
  *   state              the request waits because                             until
  *   throttled          the client has exceeded a quota                       the throttle time is over
- *   behind-requests    earlier ones have no answer (`InFlight.blocks`)       an answer is ready
+ *   behind-requests    earlier ones have no response (`InFlight.blocks`)       a response is ready
  *   behind-responses   the peer reads too slowly (`ResponseWriter.blocks`)   a write ends
  *   awaits-turn        the event loop is busy (`LoopScheduler.mayBegin`)     the scheduler calls
  *   awaits-memory      its response may be large, and memory is short        `ResponseMemory` calls

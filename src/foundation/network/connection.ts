@@ -6,11 +6,11 @@ import type { HandshakeQueue } from './handshake-queue.ts'
 import { InFlight, isRefusal, Request } from './in-flight.ts'
 import type { ListenerProbe } from './probe.ts'
 import {
-  type Answer,
-  type CloseAnswer,
+  type CloseResult,
   type ConnectionFacts,
   type Conversation,
   closedByClient,
+  type RequestResult,
   type ResponseLoan,
 } from './request-handler.ts'
 import { RequestIntake } from './request-intake.ts'
@@ -21,7 +21,7 @@ import type { LoopClient } from './scheduling/loop-client.ts'
 /** The server as a connection sees it. */
 export interface ConnectionOwner extends ConnectionHost {
   /** Says in one line why this connection is closed. */
-  refused(connection: Connection, answer: CloseAnswer): void
+  refused(connection: Connection, response: CloseResult): void
   handshakesOf(listenerName: string): HandshakeQueue
   handshakeFailed(connection: Connection, reason: string): void
   closed(connection: Connection, error: Error | undefined): void
@@ -82,8 +82,8 @@ export class Connection implements ConnectionFacts {
   #peerGoneMs: number | undefined
   /** Set once the socket has closed. */
   #socketClose: { readonly error: Error | undefined } | undefined
-  /** The refusal of a frame that could not be read. It follows the answers to all earlier requests. */
-  #frameRefusal: CloseAnswer | undefined
+  /** The refusal of a frame that could not be read. It follows the responses to all earlier requests. */
+  #frameRefusal: CloseResult | undefined
   #isResponsePlanned = false
   #lastActiveMs: number
   #onNextRequest: (() => void) | undefined
@@ -155,14 +155,14 @@ export class Connection implements ConnectionFacts {
     return this.#admission.request !== undefined
   }
 
-  /** Answers that are ready and not written yet. */
-  get queuedAnswers(): number {
-    return this.#writer.unwritten + this.#inFlight.requests.length - this.#inFlight.unanswered
+  /** Responses that are ready and not written yet. */
+  get queuedResponses(): number {
+    return this.#writer.unwritten + this.#inFlight.requests.length - this.#inFlight.pendingCount
   }
 
-  /** Requests of one API that have begun and have no answer yet. */
-  unansweredOf(apiKey: number): number {
-    return this.#inFlight.requests.filter((each) => each.answer === undefined && each.apiKey === apiKey).length
+  /** Requests of one API that have begun and have no response yet. */
+  pendingOf(apiKey: number): number {
+    return this.#inFlight.requests.filter((each) => each.response === undefined && each.apiKey === apiKey).length
   }
 
   lendResponseBytes(maxBytes: number): ResponseLoan {
@@ -302,7 +302,7 @@ export class Connection implements ConnectionFacts {
     if (this.#admission.state === 'behind-responses') this.#advance()
   }
 
-  /** Begins requests, writes answers and reads on, as far as the limits allow. */
+  /** Begins requests, writes responses and reads on, as far as the limits allow. */
   #advance(grant?: QueuedWait): void {
     this.#work(grant)
     this.#updateReading()
@@ -310,7 +310,7 @@ export class Connection implements ConnectionFacts {
 
   #work(grant?: QueuedWait): void {
     this.#beginAll(grant)
-    while (this.#writeAnswers() && this.hasWaitingRequest) this.#beginAll()
+    while (this.#writeResponses() && this.hasWaitingRequest) this.#beginAll()
     if (this.#state !== 'draining') return
     if (this.#inFlight.requests.length === 0) this.#end(this.#frameRefusal)
     else if (this.#isPeerGone && this.#socketClose === undefined) this.#socket.end()
@@ -348,21 +348,21 @@ export class Connection implements ConnectionFacts {
     if (!request.isBrief && !this.#intake.hasMore) responses.noteExchange(this.#responses)
     this.#inFlight.add(request)
     scheduler.beforeRequest(loop, kind, frame.length, request.begunMs)
-    const answer = this.#handle(frame)
-    request.answeredMs = request.handledMs = this.#host.monotonic()
+    const response = this.#handle(frame)
+    request.respondedMs = request.handledMs = this.#host.monotonic()
     scheduler.afterRequest(loop, kind, request.handledMs - request.begunMs, request.handledMs)
-    if (!(answer instanceof Promise)) {
-      this.#settle(request, answer)
+    if (!(response instanceof Promise)) {
+      this.#settle(request, response)
       return
     }
     if (kind.isAppend) this.#inFlight.enterWindow(request)
-    answer.then(
+    response.then(
       (given) => this.#settleLater(request, given),
       (fault) => this.#settleLater(request, { close: 'The request failed', fault }),
     )
   }
 
-  #handle(frame: Buffer): Answer | Promise<Answer> {
+  #handle(frame: Buffer): RequestResult | Promise<RequestResult> {
     try {
       return this.#conversation!.handle(frame)
     } catch (fault) {
@@ -370,23 +370,23 @@ export class Connection implements ConnectionFacts {
     }
   }
 
-  #settle(request: Request, answer: Answer): void {
-    if (!this.#inFlight.settle(request, answer) || answer === 'none') return
-    if (isRefusal(answer)) this.#stopBeginning()
-    else if (answer.muteMs !== undefined) this.#admission.throttle(answer.muteMs)
+  #settle(request: Request, response: RequestResult): void {
+    if (!this.#inFlight.settle(request, response) || response === 'none') return
+    if (isRefusal(response)) this.#stopBeginning()
+    else if (response.muteMs !== undefined) this.#admission.throttle(response.muteMs)
   }
 
-  #settleLater(request: Request, answer: Answer): void {
+  #settleLater(request: Request, response: RequestResult): void {
     const { scheduler } = this.#host
     const { loop } = this
-    request.answeredMs = this.#host.monotonic()
-    this.#settle(request, answer)
+    request.respondedMs = this.#host.monotonic()
+    this.#settle(request, response)
     if (this.#isResponsePlanned) return
     this.#isResponsePlanned = true
-    scheduler.noteResponse(loop, request.answeredMs)
-    if (!request.isBrief && !scheduler.mayWrite(loop, loop.kind, request.answeredMs)) {
+    scheduler.noteResponse(loop, request.respondedMs)
+    if (!request.isBrief && !scheduler.mayWrite(loop, loop.kind, request.respondedMs)) {
       scheduler.enqueue(loop, loop.kind, this.#respond)
-    } else if (this.#inFlight.unanswered > 0) {
+    } else if (this.#inFlight.pendingCount > 0) {
       // One commit answers many appends. Their promises run before this one, so they share a write.
       void resolved.then(this.#respond)
     } else this.#respond()
@@ -397,12 +397,12 @@ export class Connection implements ConnectionFacts {
     this.#advance()
   }
 
-  /** Writes the answers that no unanswered request precedes. Returns false if there is none. */
-  #writeAnswers(): boolean {
-    const answered = this.#inFlight.takeAnswered()
-    if (answered === undefined) return false
-    this.#writer.write(answered)
-    const last = answered[answered.length - 1]!.answer!
+  /** Writes the responses that no unanswered request precedes. Returns false if there is none. */
+  #writeResponses(): boolean {
+    const completed = this.#inFlight.takeCompleted()
+    if (completed === undefined) return false
+    this.#writer.write(completed)
+    const last = completed[completed.length - 1]!.response!
     if (isRefusal(last)) this.#end(last)
     return true
   }
@@ -443,10 +443,10 @@ export class Connection implements ConnectionFacts {
     this.#abort.abort(this.#state === 'open' ? closedByClient : isOver)
     const waiting = this.#admission.request
     // A login matters only to the requests behind it.
-    const hasSeveralRequests = this.#intake.hasMore || (waiting !== undefined && this.#inFlight.unanswered > 0)
+    const hasSeveralRequests = this.#intake.hasMore || (waiting !== undefined && this.#inFlight.pendingCount > 0)
     if (this.awaitsLogin && !hasSeveralRequests) this.#stopBeginning()
     else if (waiting !== undefined && !this.#outlivesPeer(waiting)) this.#drop(this.#admission.withdraw())
-    this.#inFlight.abandon((each) => this.#state === 'open' && each.answer === undefined && this.#outlivesPeer(each))
+    this.#inFlight.abandon((each) => this.#state === 'open' && each.response === undefined && this.#outlivesPeer(each))
     this.#advance()
   }
 
@@ -469,7 +469,7 @@ export class Connection implements ConnectionFacts {
     this.#intake.stop()
   }
 
-  #end(refusal: CloseAnswer | undefined): void {
+  #end(refusal: CloseResult | undefined): void {
     if (refusal !== undefined) this.#host.refused(this, refusal)
     if (this.#socketClose !== undefined) {
       this.#close()

@@ -12,7 +12,7 @@ export class FrameError extends RookeryError {
   }
 }
 
-/** An outbound request got no answer: the connection failed or closed, the time was up, or the answer made no sense. */
+/** An outbound request got no response: the connection failed or closed, the time was up, or the response made no sense. */
 export class KafkaClientError extends RookeryError {
   readonly code = 'KAFKA_CLIENT_FAILED'
   /** The connection was closed because a request's time was up. */

@@ -1,6 +1,6 @@
 import type { FrameError } from './errors.ts'
 import { foreignProtocol, httpRefusal } from './foreign-protocol.ts'
-import type { CloseAnswer } from './request-handler.ts'
+import type { CloseResult } from './request-handler.ts'
 
 interface FrameContext {
   readonly isFirst: boolean
@@ -11,7 +11,7 @@ interface FrameContext {
 }
 
 /** Explains why a connection is closed after a frame with an invalid length. */
-export function frameRefusal(error: FrameError, { isFirst, protocolAdvice, maxLoginBytes }: FrameContext): CloseAnswer {
+export function frameRefusal(error: FrameError, { isFirst, protocolAdvice, maxLoginBytes }: FrameContext): CloseResult {
   switch (isFirst ? foreignProtocol(error.length) : undefined) {
     case 'TLS':
       return { close: `A client speaks TLS on a plaintext port: ${protocolAdvice}`, repeats: true }

@@ -25,7 +25,7 @@
  * A frame is an int32 length and that many bytes. Everything runs on the event loop.
  *
  * Invariants:
- * - Answers leave a connection in the order of its requests, whichever is ready first; those that are ready together
+ * - Responses leave a connection in the order of its requests, whichever is ready first; those that are ready together
  *   leave in one write.
  * - Requests of one connection begin one after the other, each when the one before was answered, as in Kafka; only
  *   those for which the handler allows it overlap (appends do, so that one sync covers many of them).
@@ -47,11 +47,11 @@ export { brokerSoftwareName, type ClientSecurity, KafkaClient, type KafkaClientO
 export { KafkaServer, type ServerThreads } from './kafka-server.ts'
 export { hostNameOf, isForeignName, isFromReboundPage, otherSiteFault } from './other-site.ts'
 export type {
-  Answer,
-  CloseAnswer,
+  CloseResult,
   ConnectionFacts,
   Conversation,
   RequestHandler,
+  RequestResult,
   ResponseLoan,
 } from './request-handler.ts'
 export { closedByClient } from './request-handler.ts'

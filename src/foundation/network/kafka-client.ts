@@ -52,7 +52,7 @@ export interface KafkaClientOptions {
   /** Replaces the platform's timers for the timeouts of requests. */
   readonly requestTimers?: Pick<Timers, 'set'> | undefined
   readonly security?: ClientSecurity | undefined
-  /** The broker that the address should lead to. A cached DNS answer may lead to another. With it, frames have checksums. */
+  /** The broker that the address should lead to. A cached DNS response may lead to another. With it, frames have checksums. */
   readonly expects?: { readonly clusterId: string; readonly nodeId: number } | undefined
   /** The most elements in all lists of a response. Default: as many as a request may have. */
   readonly maxResponseElements?: number | undefined
@@ -143,7 +143,7 @@ export class KafkaClient {
 
   /**
    * Resolves with the response, error codes and all. Throws `KafkaClientError`. Record data in it is a slice of the
-   * answer. Requests resolve in their order. An infinite `timeoutMs` sets no timer.
+   * response. Requests resolve in their order. An infinite `timeoutMs` sets no timer.
    */
   request<Request extends ApiMessage, Response extends ApiMessage>(
     api: Api<Request, Response>,
@@ -187,7 +187,7 @@ export class KafkaClient {
     if (frame !== undefined) this.#memory?.giveBack(frame)
   }
 
-  /** Requests that wait for an answer fail. */
+  /** Requests that wait for a response fail. */
   close(): void {
     // Requests without a response would be lost silently if the close overtook them.
     if (this.#held !== undefined) {
@@ -318,9 +318,9 @@ export class KafkaClient {
     const { api, version, correlationId } = pending
     const reader = new Reader(frame)
     reader.maxElements = this.#options.maxResponseElements ?? reader.maxElements
-    const answered = readResponseHeader(api, version, reader)
-    if (answered !== correlationId) {
-      throw new KafkaClientError(`Received a response to request ${answered}; expected ${correlationId}`)
+    const responseHeader = readResponseHeader(api, version, reader)
+    if (responseHeader !== correlationId) {
+      throw new KafkaClientError(`Received a response to request ${responseHeader}; expected ${correlationId}`)
     }
     if (api !== apis.ApiVersions && takesChecksum(api.response, version))
       this.#check.verify(frame, frame.length - reader.remaining)

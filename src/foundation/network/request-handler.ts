@@ -19,10 +19,10 @@ export interface RequestHandler {
 /** The handler's side of one connection. */
 export interface Conversation {
   /**
-   * `frame` is one whole request without its length. It is valid until the answer is given. Bad input is answered with
+   * `frame` is one whole request without its length. It is valid until the response is given. Bad input is answered with
    * `close`; an exception also closes the connection.
    */
-  handle(frame: Buffer): Answer | Promise<Answer>
+  handle(frame: Buffer): RequestResult | Promise<RequestResult>
   /** The frame limit until the connection has logged in; undefined afterwards. Called before each frame. */
   maxRequestBytes?(): number | undefined
   /** Called once, when the connection has closed. */
@@ -55,8 +55,8 @@ export interface ConnectionFacts {
   /** True until the connection has logged in, if it has to. */
   readonly awaitsLogin?: boolean
   /**
-   * Reserves up to `maxBytes` for an answer of adjustable size, so that concurrent reads stay within the broker's
-   * limit. Give the loan back if the data is dropped, or in the same turn as the answer, whose real size then counts.
+   * Reserves up to `maxBytes` for a response of adjustable size, so that concurrent reads stay within the broker's
+   * limit. Give the loan back if the data is dropped, or in the same turn as the response, whose real size then counts.
    */
   lendResponseBytes(maxBytes: number): ResponseLoan
   /**
@@ -81,27 +81,27 @@ export interface ConnectionFacts {
 }
 
 export interface ResponseLoan {
-  /** The size limit of the answer; 1 or more. */
+  /** The size limit of the response; 1 or more. */
   readonly bytes: number
   /** To be called once. */
   giveBack(): void
 }
 
-export type Answer =
+export type RequestResult =
   /** Goes out as it is, length and header included, when all earlier requests of the connection were answered. */
   | {
       readonly chunks: readonly Uint8Array[]
       /** Runs once the chunks are written or never will be. */
       readonly release?: () => void
-      /** The answer leaves at once, but no further request is read or begun for this long (KIP-219). */
+      /** The response leaves at once, but no further request is read or begun for this long (KIP-219). */
       readonly muteMs?: number
     }
   /** The request has no response (Produce with acks=0). */
   | 'none'
-  /** The connection closes after the answers to earlier requests, with one log line. */
-  | CloseAnswer
+  /** The connection closes after the responses to earlier requests, with one log line. */
+  | CloseResult
 
-export interface CloseAnswer {
+export interface CloseResult {
   readonly close: string
   /** The client will reconnect and be refused again, so the line is logged only now and then. */
   readonly repeats?: boolean

@@ -4,7 +4,7 @@ import { FrameError } from './errors.ts'
 import { FrameReader } from './frame-reader.ts'
 import { frameRefusal } from './frame-refusal.ts'
 import { Request } from './in-flight.ts'
-import type { CloseAnswer } from './request-handler.ts'
+import type { CloseResult } from './request-handler.ts'
 import { RequestAccount } from './request-memory.ts'
 
 /** Reads a connection's socket as far as request memory allows, and cuts the bytes into requests. */
@@ -57,7 +57,7 @@ export class RequestIntake {
   }
 
   /** The next whole request, if any. Nothing can be read after a refusal. `loginBytes` limits a frame before the login. */
-  next(loginBytes: number | undefined): Request | CloseAnswer | undefined {
+  next(loginBytes: number | undefined): Request | CloseResult | undefined {
     const { maxRequestBytes, requests } = this.#host
     const maxLoginBytes = loginBytes !== undefined && loginBytes < maxRequestBytes ? loginBytes : undefined
     this.#reader.maxFrameBytes = maxLoginBytes ?? maxRequestBytes

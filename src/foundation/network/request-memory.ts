@@ -1,5 +1,5 @@
 /**
- * Bounds the memory of requests over all connections, from a request's first byte to its answer.
+ * Bounds the memory of requests over all connections, from a request's first byte to its response.
  *
  * Below the limit every connection reads freely, and only allocated memory counts. Above it each connection still reads
  * a small allowance, so small requests always get in. A larger frame needs a reservation for its whole length.

@@ -19,7 +19,7 @@ interface ResponseWriterParts {
   readonly onWritten: (nowMs: number) => void
 }
 
-/** Hands a connection's answers to its socket, and frees their memory when they are written. */
+/** Hands a connection's responses to its socket, and frees their memory when they are written. */
 export class ResponseWriter {
   readonly #parts: ResponseWriterParts
   /** 'full': the socket has more queued than its mark. */
@@ -33,7 +33,7 @@ export class ResponseWriter {
     this.#parts = parts
   }
 
-  /** Answers that the socket has not written yet. */
+  /** Responses that the socket has not written yet. */
   get unwritten(): number {
     return this.#unwritten
   }
@@ -43,10 +43,10 @@ export class ResponseWriter {
     return this.#handedBytes - this.#parts.socket.queuedBytes
   }
 
-  /** True if `next` has to wait until the peer has read earlier answers. */
+  /** True if `next` has to wait until the peer has read earlier responses. */
   blocks(next: Request): boolean {
     const { host, memory } = this.#parts
-    // The count is limited too: a tiny answer costs many times its bytes in the socket's queue.
+    // The count is limited too: a tiny response costs many times its bytes in the socket's queue.
     if (this.#socketState === 'full' || this.#unwritten >= host.maxInFlight) return true
     return memory.heldBytes > (next.isBrief ? maxBriefBytes : 0) && host.responses.isShort
   }
@@ -66,10 +66,10 @@ export class ResponseWriter {
     this.#socketState = 'closed'
   }
 
-  /** Sends the answers of `requests` in one write. */
+  /** Sends the responses of `requests` in one write. */
   write(requests: readonly Request[]): void {
     const { host, socket, loop } = this.#parts
-    const bytes = requests.reduce(addAnswerBytes, 0)
+    const bytes = requests.reduce(addResponseBytes, 0)
     const beganMs = host.monotonic()
     if (bytes === 0 || this.#socketState === 'closed') {
       this.#finish(requests, bytes, beganMs, beganMs)
@@ -102,13 +102,13 @@ export class ResponseWriter {
     // An index loop for speed: `for…of` may allocate an iterator for each write.
     for (let i = 0; i < requests.length; i++) {
       const request = requests[i]!
-      const { answer = 'none', answeredMs } = request
-      releaseOf(answer)?.()
-      if (answer === 'none') host.probe.recordRequest(request, answeredMs, answeredMs)
-      else if (!isRefusal(answer)) {
+      const { response = 'none', respondedMs } = request
+      releaseOf(response)?.()
+      if (response === 'none') host.probe.recordRequest(request, respondedMs, respondedMs)
+      else if (!isRefusal(response)) {
         host.probe.recordRequest(request, beganMs, endedMs)
-        // A request that has waited is in the old generation, and would keep its answer alive until a full collection.
-        request.answer = 'none'
+        // A request that has waited is in the old generation, and would keep its response alive until a full collection.
+        request.response = 'none'
       }
     }
     host.responses.remove(memory, bytes)
@@ -116,10 +116,10 @@ export class ResponseWriter {
 }
 
 /** Declared here for speed, so that a write allocates no closure for its sum. */
-function addAnswerBytes(sum: number, { answerBytes }: Request): number {
-  return sum + answerBytes
+function addResponseBytes(sum: number, { responseBytes }: Request): number {
+  return sum + responseBytes
 }
 
-function chunksOf({ answer = 'none' }: Request): readonly Uint8Array[] {
-  return answer === 'none' || isRefusal(answer) ? [] : answer.chunks
+function chunksOf({ response = 'none' }: Request): readonly Uint8Array[] {
+  return response === 'none' || isRefusal(response) ? [] : response.chunks
 }

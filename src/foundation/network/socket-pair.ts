@@ -5,7 +5,7 @@ interface Address {
   readonly port: number
 }
 
-/** A connection within this process. Nothing bounds unread bytes, so a client must wait for its answers. */
+/** A connection within this process. Nothing bounds unread bytes, so a client must wait for its responses. */
 export function socketPair(timers: Timers, address: Address): { readonly client: Socket; readonly server: Socket } {
   const unbound = { host: address.host, port: 0 }
   const client: MemorySocket = new MemorySocket(timers, unbound, address, () => server)

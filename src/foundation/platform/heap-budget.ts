@@ -166,7 +166,7 @@ export class HeapBudget {
     const isRoomy = bytes <= this.freeBytes
     if (isRoomy) this.#granted.clear()
     const isOpen = isRoomy || (outsideKinds.includes(kind) && bytes <= this.freeOutsideBytes)
-    return this.#answer(kind, name, isOpen || this.#takeFromReserve(kind, bytes, name, hostNameOf(client)))
+    return this.#decide(kind, name, isOpen || this.#takeFromReserve(kind, bytes, name, hostNameOf(client)))
   }
 
   /** Notes that a request of `client` has made existing state larger, such as a group by a member. */
@@ -181,7 +181,7 @@ export class HeapBudget {
   refusalOfGrowth(kind: HeapKind, client: HeapClient): string | undefined {
     if (this.#roomBelow(openShare + reserveShare / 2, 0) >= 0) return undefined
     const name = clientNameOf(client)
-    return this.#answer(kind, name, this.#granted.get(`growth ${name}`) <= 16 * this.#clientAllowanceBytes)
+    return this.#decide(kind, name, this.#granted.get(`growth ${name}`) <= 16 * this.#clientAllowanceBytes)
   }
 
   /**
@@ -227,7 +227,7 @@ export class HeapBudget {
     return (reserveShare * this.#options.memory.threadBytes) / 64
   }
 
-  #answer(kind: HeapKind, client: string, isAdmitted: boolean): string | undefined {
+  #decide(kind: HeapKind, client: string, isAdmitted: boolean): string | undefined {
     const refusal = isAdmitted
       ? undefined
       : `The broker has no memory for more ${kind} from ${client}. Its largest state is ${this.#largestText()}. ` +

@@ -229,7 +229,7 @@ export interface Network {
 export interface NameResolver {
   /** The addresses to connect to. They may be those of an earlier look-up. */
   resolve(host: string): Promise<LookUp>
-  /** The name server's answer, however long it takes. */
+  /** The name server's response, however long it takes. */
   lookUp(host: string): Promise<LookUp>
 }
 

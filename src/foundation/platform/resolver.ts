@@ -17,7 +17,7 @@ const maxNames = 1024
  *
  * - Every connection asks the name server, so a new address is used as soon as the server has it.
  * - A name has one look-up at a time. It outlives the attempt that began it, and a later attempt gets its result.
- * - While look-ups are slow or get no answer, the last good addresses are used.
+ * - While look-ups are slow or get no response, the last good addresses are used.
  * - A failed look-up never discards them. With `myhostname` in nsswitch.conf, a timeout arrives as "no such name" too.
  */
 export class Resolver implements NameResolver {

@@ -1,6 +1,6 @@
 import { limitExceeded } from './refusal.ts'
 
-/** Bounds on one task. They count size and steps instead of time, so that every broker gives the same answer. */
+/** Bounds on one task. They count size and steps instead of time, so that every broker gives the same response. */
 export const schemaLimits = {
   /** One schema text, in UTF-8. */
   maxSchemaBytes: 1024 * 1024,
@@ -16,7 +16,7 @@ export const schemaLimits = {
   maxDataBytes: 16 * 1024 * 1024,
   /** The one limit by time: checking a document against patterns that RE2 cannot run. No registration depends on it. */
   maxBacktrackingMs: 2000,
-  /** Reasons in the answer of one comparison. */
+  /** Reasons in the result of one comparison. */
   maxReasons: 20,
 } as const
 

@@ -15,12 +15,12 @@ export async function endOffsets(
   isolationLevel: 0 | 1 = 0,
 ): Promise<ReadonlyMap<string, Offset>> {
   return await cluster.retrying(async () => {
-    const answers = await probeOffsets(cluster, topicPartitions, latest, isolationLevel)
+    const results = await probeOffsets(cluster, topicPartitions, latest, isolationLevel)
     const ends = new Map<string, Offset>()
     for (const topicPartition of topicPartitions) {
-      const answer = answers.get(partitionName(topicPartition)) ?? (await cluster.unknownTopic(topicPartition.topic))
-      if (typeof answer !== 'number') throw answer
-      ends.set(partitionName(topicPartition), answer)
+      const result = results.get(partitionName(topicPartition)) ?? (await cluster.unknownTopic(topicPartition.topic))
+      if (typeof result !== 'number') throw result
+      ends.set(partitionName(topicPartition), result)
     }
     return ends
   })
@@ -31,23 +31,23 @@ export async function reachableEndOffsets(
   cluster: Cluster,
   topicPartitions: readonly TopicPartition[],
 ): Promise<{ ends: ReadonlyMap<string, Offset>; failures: ReadonlyMap<string, string> }> {
-  let answers: Awaited<ReturnType<typeof probeOffsets>> | undefined
+  let results: Awaited<ReturnType<typeof probeOffsets>> | undefined
   try {
     await cluster.retrying(async () => {
-      answers = await probeOffsets(cluster, topicPartitions, latest, 0)
-      for (const answer of answers.values()) if (isTransient(answer)) throw answer
+      results = await probeOffsets(cluster, topicPartitions, latest, 0)
+      for (const result of results.values()) if (isTransient(result)) throw result
     })
   } catch (error) {
-    if (answers === undefined || !isTransient(error)) throw error
+    if (results === undefined || !isTransient(error)) throw error
   }
   const [ends, failures] = [new Map<string, Offset>(), new Map<string, string>()]
   for (const topicPartition of topicPartitions) {
-    const answer = answers!.get(partitionName(topicPartition))
-    if (typeof answer === 'number') ends.set(partitionName(topicPartition), answer)
+    const result = results!.get(partitionName(topicPartition))
+    if (typeof result === 'number') ends.set(partitionName(topicPartition), result)
     else
       failures.set(
         topicPartition.topic,
-        answer === undefined ? `${partitionName(topicPartition)} is gone` : connectionFaultText(answer),
+        result === undefined ? `${partitionName(topicPartition)} is gone` : connectionFaultText(result),
       )
   }
   for (const topicPartition of topicPartitions)

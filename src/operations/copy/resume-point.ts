@@ -4,7 +4,7 @@ import type { Cluster } from '../../client/engine/index.ts'
 import {
   earliest,
   latest,
-  type OffsetAnswer,
+  type OffsetResult,
   probeOffsets,
   RequestRefusedError,
   UnknownTopicError,
@@ -103,10 +103,10 @@ export async function findResumePoints(
   return found
 }
 
-function known<T>(answers: ReadonlyMap<string, T>, name: string): Exclude<T, Error> {
-  const answer = answers.get(name) ?? new UnknownTopicError(name, undefined)
-  if (answer instanceof Error) throw answer
-  return answer as Exclude<T, Error>
+function known<T>(results: ReadonlyMap<string, T>, name: string): Exclude<T, Error> {
+  const result = results.get(name) ?? new UnknownTopicError(name, undefined)
+  if (result instanceof Error) throw result
+  return result as Exclude<T, Error>
 }
 
 /**
@@ -133,13 +133,13 @@ async function confirmedEndOffset(source: Cluster, { topic, partition }: TopicPa
 async function offsetsSince(
   source: Cluster,
   topicPartitions: readonly FollowedTopicPartition[],
-): Promise<Map<string, OffsetAnswer>> {
-  const answers = new Map<string, OffsetAnswer>()
+): Promise<Map<string, OffsetResult>> {
+  const results = new Map<string, OffsetResult>()
   for (const [sinceMs, own] of Map.groupBy(topicPartitions, ({ of }) => of.sinceMs)) {
     if (sinceMs === undefined) continue
-    for (const [name, answer] of await probeOffsets(source, own, BigInt(sinceMs), 0)) answers.set(name, answer)
+    for (const [name, result] of await probeOffsets(source, own, BigInt(sinceMs), 0)) results.set(name, result)
   }
-  return answers
+  return results
 }
 
 async function resume(

@@ -6,7 +6,7 @@
  * still lists the ACL, and a mirror that believed it would grant the access again in the target. The same holds for a retention
  * that was raised, and for a group's offsets.
  *
- * So each round first finds out how far the source's answers can be trusted, and copies only what `copiedWith` allows for that view.
+ * So each round first finds out how far the source's responses can be trusted, and copies only what `copiedWith` allows for that view.
  * Stopping altogether without a confirmed view would be simpler. But a source that has lost most of its brokers is the very case
  * for which the copy is kept, and its last broker may have records that the target lacks.
  */

@@ -140,7 +140,7 @@ export type {
   LogDirectoryStatus,
   LogManager,
   LogSpec,
-  MoveAnswer,
+  MoveResult,
 } from './manager-types.ts'
 export {
   type LogManagerOptions,

@@ -38,7 +38,7 @@ import type {
   LogManager,
   LogManagerListener,
   LogSpec,
-  MoveAnswer,
+  MoveResult,
 } from './manager-types.ts'
 import { parsePartitionName } from './own-files.ts'
 import type { DeletionJudge } from './removal/removal.ts'
@@ -306,7 +306,7 @@ export class DirectoryLogManager implements LogManager {
     )
   }
 
-  move(topic: string, partition: number, path: string): Promise<MoveAnswer> {
+  move(topic: string, partition: number, path: string): Promise<MoveResult> {
     const name = partitionName(topic, partition)
     return this.#inTurn(name, () => this.#placement.move(name, path))
   }

@@ -89,7 +89,7 @@ export interface LogDirectoryStatus extends LogDirectoryState {
 }
 
 /** 'there': the partition stays in that directory. 'not-here': this broker has no such partition yet. */
-export type MoveAnswer =
+export type MoveResult =
   'moving' | 'there' | 'not-here' | 'directory-not-found' | 'directory-offline' | 'partition-offline' | 'name-too-long'
 
 export interface LogSpec {
@@ -152,7 +152,7 @@ export interface LogManager {
    * Moves a partition into the directory `path`, in the background, through restarts; ends a move to another one. One that isn't
    * here yet will be made there.
    */
-  move(topic: string, partition: number, path: string): Promise<MoveAnswer>
+  move(topic: string, partition: number, path: string): Promise<MoveResult>
   /**
    * Takes a partition out of use for ever, damaged or not; nothing happens when there is none. For the cause 'deletion', the
    * default, it is set aside unless the judge has evidence. Durable when it resolves. Rejects when a directory fails; from the

@@ -248,7 +248,7 @@ export const refusalScenarios: Scenarios = {
     const body = { clientSoftwareName: 'oracle', clientSoftwareVersion: '1' }
     const frame = Buffer.concat(encodeRequest(apis.ApiVersions.request, 4, { correlationId: 1, clientId: 'x' }, body))
     frame.writeInt16BE(99, 6)
-    await broker.raw('ApiVersions v99', frame, { compared: 14, answerOf: apis.ApiVersions })
+    await broker.raw('ApiVersions v99', frame, { compared: 14, responseOf: apis.ApiVersions })
   },
 
   'partitions of topics without a name, and a cursor that is none': async (broker) => {

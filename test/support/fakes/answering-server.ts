@@ -1,8 +1,8 @@
 import {
-  type Answer,
   type ConnectionFacts,
   KafkaServer,
   type RequestHandler,
+  type RequestResult,
 } from '../../../src/foundation/network/index.ts'
 import type { Platform } from '../../../src/foundation/platform/index.ts'
 import { Metrics, silentLogger } from '../../../src/foundation/telemetry/index.ts'
@@ -10,7 +10,7 @@ import { Metrics, silentLogger } from '../../../src/foundation/telemetry/index.t
 /** A handler without state for each connection. */
 export interface StatelessHandler extends Omit<RequestHandler, 'open' | 'isChange'> {
   isChange?(apiKey: number): boolean
-  handle(frame: Buffer, connection: ConnectionFacts): Answer | Promise<Answer>
+  handle(frame: Buffer, connection: ConnectionFacts): RequestResult | Promise<RequestResult>
 }
 
 export function requestHandlerOf(handler: StatelessHandler): RequestHandler {

@@ -1,22 +1,22 @@
-import type { Answers } from '../../../src/broker/http/console/api/calls.ts'
+import type { Responses } from '../../../src/broker/http/console/api/calls.ts'
 import { applyReset, Cluster, recordContentOf, TopicWriter } from '../../../src/client/engine/index.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import type { Codec } from '../../../src/foundation/protocol/index.ts'
 
 /** Calls a console as its page does. A refusal throws its status and text. */
-export async function callConsole<Name extends keyof Answers>(
+export async function callConsole<Name extends keyof Responses>(
   url: string,
   name: Name,
   input: object = {},
   headers: Record<string, string> = {},
-): Promise<Answers[Name]> {
+): Promise<Responses[Name]> {
   const response = await fetch(`${url}api/${name}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...headers },
     body: JSON.stringify(input),
   })
   if (!response.ok) throw new Error(`${response.status} ${await response.text()}`)
-  return (await response.json()) as Answers[Name]
+  return (await response.json()) as Responses[Name]
 }
 
 interface Target {

@@ -7,7 +7,7 @@ import {
   JuteReader,
   JuteWriter,
   OpCode,
-  readHandshakeAnswer,
+  readHandshakeResponse,
 } from '../../../src/control-plane/coordination/zookeeper/client/jute.ts'
 import {
   ServerConnection,
@@ -188,7 +188,7 @@ async function closeSession(server: ZooKeeperServer, id: bigint): Promise<boolea
   const timer = setTimeout(() => connection.close(), 5000)
   try {
     connection.send(handshakeFrame({ id, password: passwordOf(id), timeoutMs: 10_000 }, 0n))
-    if (readHandshakeAnswer(new JuteReader(await connection.receive())).timeoutMs <= 0) return true
+    if (readHandshakeResponse(new JuteReader(await connection.receive())).timeoutMs <= 0) return true
     connection.send(new JuteWriter().int(1).int(OpCode.closeSession).frame())
     await connection.receive()
     return false

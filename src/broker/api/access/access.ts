@@ -103,13 +103,13 @@ function narrowed(
 }
 
 /** Merges the responses to the parts of a request: the first response gets the elements of the others. */
-export function joinAnswers({ access }: ApiAccess, answers: readonly Fields[]): Fields {
-  const [first = {}] = answers
-  const answered = access.list?.responseField
-  if (answers.length < 2 || answered === undefined) return first
+export function joinResponses({ access }: ApiAccess, responses: readonly Fields[]): Fields {
+  const [first = {}] = responses
+  const field = access.list?.responseField
+  if (responses.length < 2 || field === undefined) return first
   return {
     ...first,
-    [answered]: answers.flatMap((answer) => (answer[answered] as readonly unknown[] | undefined) ?? []),
+    [field]: responses.flatMap((response) => (response[field] as readonly unknown[] | undefined) ?? []),
   }
 }
 

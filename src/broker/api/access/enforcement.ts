@@ -10,7 +10,7 @@ import type { Uuid } from '../../../foundation/base/index.ts'
 import { isScheduleTransactionalId } from '../../../foundation/config/index.ts'
 import { ErrorCode, resourceTypes } from '../../../foundation/protocol/index.ts'
 import type { DataContext, Reply, RequestContext, ServedApi } from '../api.ts'
-import { type Access, elementsOf, type Fields, fieldOf, joinAnswers, type SubjectList, topicOf } from './access.ts'
+import { type Access, elementsOf, type Fields, fieldOf, joinResponses, type SubjectList, topicOf } from './access.ts'
 
 const denialCodes: Readonly<Record<ResourceType, ErrorCode>> = {
   user: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
@@ -107,14 +107,14 @@ function handlePermitted(
     type === undefined ? [] : [served.errorResponse(requestFor(elements), denialCodes[type], context.apiVersion)],
   )
   const permitted = parts.get(undefined)
-  if (permitted === undefined) return refusal(request, joinAnswers(served, refused))
+  if (permitted === undefined) return refusal(request, joinResponses(served, refused))
   return Promise.resolve(served.handle(requestFor(permitted), context)).then((reply) => {
     if (reply === 'none') return closed
-    return 'close' in reply ? reply : { ...reply, body: joinAnswers(served, [reply.body, ...refused]) as never }
+    return 'close' in reply ? reply : { ...reply, body: joinResponses(served, [reply.body, ...refused]) as never }
   })
 }
 
-/** Produce with acks=0 has no answer. As in Kafka, a closed connection tells the client. */
+/** Produce with acks=0 has no response. As in Kafka, a closed connection tells the client. */
 const closed = { close: 'Produce with acks=0 was rejected: not authorized' }
 
 function refusal(request: Fields, body: Fields): Reply<never> {

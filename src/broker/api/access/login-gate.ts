@@ -18,7 +18,7 @@ import type {
   LoginStep,
   OfferedMechanism,
 } from '../../../control-plane/security/index.ts'
-import type { Answer, CloseAnswer, Conversation } from '../../../foundation/network/index.ts'
+import type { CloseResult, Conversation, RequestResult } from '../../../foundation/network/index.ts'
 import { pauseUnlessAborted, type Timer } from '../../../foundation/platform/index.ts'
 import {
   type Api,
@@ -41,7 +41,7 @@ import type { Session } from '../session.ts'
 
 /** Time from connecting, or from the handshake of a renewal, to the end of the login. */
 const loginTimeoutMs = 30_000
-/** Time from a refusal to the close. kafka-python drops an answer that it reads together with the close. */
+/** Time from a refusal to the close. kafka-python drops a response that it reads together with the close. */
 const lingerMs = 1000
 /** A client asks again if its first version of ApiVersions was too new. */
 const maxVersionRequests = 4
@@ -56,7 +56,7 @@ type State = Exchange | { readonly name: 'new' | 'checking' | 'open' | 'closed' 
 type AuthenticateBody = MessageInput<typeof apis.SaslAuthenticate.response>
 type Respond = (body: AuthenticateBody) => readonly Uint8Array[]
 
-const closed: CloseAnswer = { close: 'The login failed', isLogged: true }
+const closed: CloseResult = { close: 'The login failed', isLogged: true }
 const noError = { errorCode: ErrorCode.NONE, errorMessage: '' }
 
 export class LoginGate implements Conversation {
@@ -100,7 +100,7 @@ export class LoginGate implements Conversation {
     this.#inner.close?.()
   }
 
-  handle(frame: Buffer): Answer | Promise<Answer> {
+  handle(frame: Buffer): RequestResult | Promise<RequestResult> {
     const state = this.#state
     const apiKey = frame.length < 8 ? -1 : frame.readInt16BE(0)
     switch (state.name) {
@@ -126,7 +126,7 @@ export class LoginGate implements Conversation {
     }
   }
 
-  #handshake(frame: Buffer): Answer | Promise<Answer> {
+  #handshake(frame: Buffer): RequestResult | Promise<RequestResult> {
     const request = decode(apis.SaslHandshake, saslHandshake.versions, frame)
     if (request === undefined) return this.#refuse('SaslHandshake is malformed')
     const asked = request.body.mechanism
@@ -146,14 +146,14 @@ export class LoginGate implements Conversation {
     return { chunks: request.respond({ errorCode: ErrorCode.NONE, mechanisms }) }
   }
 
-  #authenticate(frame: Buffer, exchange: Exchange): Answer | Promise<Answer> {
+  #authenticate(frame: Buffer, exchange: Exchange): RequestResult | Promise<RequestResult> {
     if (exchange.hasBareFrames) return this.#check(frame, exchange, bareFrame)
     const request = decode(apis.SaslAuthenticate, saslAuthenticate.versions, frame)
     if (request === undefined) return this.#refuse('A valid SaslAuthenticate must follow SaslHandshake')
     return this.#check(request.body.authBytes, exchange, request.respond)
   }
 
-  async #check(message: Buffer, exchange: Exchange, respond: Respond): Promise<Answer> {
+  async #check(message: Buffer, exchange: Exchange, respond: Respond): Promise<RequestResult> {
     const checking: State = { name: 'checking' }
     this.#state = checking
     const outcome = await this.#outcomeOf(exchange.step, message)
@@ -165,7 +165,7 @@ export class LoginGate implements Conversation {
       case 'accepted':
         return { chunks: respond({ ...noError, authBytes: outcome.reply, sessionLifetimeMs: this.#open(outcome) }) }
       case 'refused':
-        return await this.#answerRefusal(outcome, respond)
+        return await this.#respondWithRefusal(outcome, respond)
     }
   }
 
@@ -202,7 +202,7 @@ export class LoginGate implements Conversation {
     return expires ? sessionMs : 0
   }
 
-  #answerRefusal(refusal: LoginRefusal, respond: Respond): Promise<Answer> {
+  #respondWithRefusal(refusal: LoginRefusal, respond: Respond): Promise<RequestResult> {
     const phase = this.#user === undefined ? 'authentication' : 're-authentication'
     const errorMessage =
       refusal.message ??
@@ -214,7 +214,7 @@ export class LoginGate implements Conversation {
   }
 
   /** The delay slows down clients that retry at once (KIP-306). */
-  async #closeAfterDelay(farewell: readonly Uint8Array[]): Promise<Answer> {
+  async #closeAfterDelay(farewell: readonly Uint8Array[]): Promise<RequestResult> {
     const { time, config } = this.#authenticator
     const { connection } = this.#session
     await pauseUnlessAborted(time.timers, config.failureDelayMs, connection.signal)
@@ -224,7 +224,7 @@ export class LoginGate implements Conversation {
     return { chunks: farewell }
   }
 
-  #refuse(reason: string): CloseAnswer {
+  #refuse(reason: string): CloseResult {
     this.#state = { name: 'closed' }
     this.#noteFailure(reason)
     return closed

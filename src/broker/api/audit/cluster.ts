@@ -114,16 +114,16 @@ const configKinds: ReadonlyMap<number, string> = new Map([
   [resourceTypes.broker, 'broker'],
 ])
 
-/** The answers are in the order of the resources. */
+/** The responses are in the order of the resources. */
 function settingsAttempts(
   resources: readonly AskedResource[],
-  answers: readonly { readonly errorCode: number }[] | undefined,
+  responses: readonly { readonly errorCode: number }[] | undefined,
 ): Attempt[] {
   return resources.flatMap(({ resourceType, resourceName, configs }, i) => {
     const kind = configKinds.get(resourceType)
     if (kind === undefined) return []
     const value = Object.fromEntries(configs.map((each) => [each.name, shownValue(each, kind)]))
-    return [{ resource: `${kind} ${resourceName || '<default>'}`, value, errorCode: answers?.[i]?.errorCode }]
+    return [{ resource: `${kind} ${resourceName || '<default>'}`, value, errorCode: responses?.[i]?.errorCode }]
   })
 }
 

@@ -8,15 +8,15 @@ export const topicRules: readonly AuditRule[] = [
     api: apis.CreateTopics,
     message: 'topic created',
     attempts({ topics }, response) {
-      const answers = new Map(response?.topics.map((each) => [each.name, each]))
+      const responses = new Map(response?.topics.map((each) => [each.name, each]))
       return topics.map(({ name, numPartitions, replicationFactor, configs }) => ({
         resource: `topic ${name}`,
         value: {
-          partitions: answers.get(name)?.numPartitions ?? numPartitions,
-          replicationFactor: answers.get(name)?.replicationFactor ?? replicationFactor,
+          partitions: responses.get(name)?.numPartitions ?? numPartitions,
+          replicationFactor: responses.get(name)?.replicationFactor ?? replicationFactor,
           configs: Object.fromEntries(configs.map((each) => [each.name, shownSetting('topic', each.name, each.value)])),
         },
-        errorCode: answers.get(name)?.errorCode,
+        errorCode: responses.get(name)?.errorCode,
       }))
     },
   }),

@@ -34,16 +34,16 @@ export async function commitKnownOffsets(
     const partitions = topic === undefined ? [] : asked.partitions.filter((each) => exists(topic, each))
     return topic === undefined || partitions.length === 0 ? [] : [commitTopic(topic, partitions)]
   })
-  if (known.length === 0) return answer(topics, () => ErrorCode.NONE, byId)
+  if (known.length === 0) return responseOf(topics, () => ErrorCode.NONE, byId)
   const committed = await commit(known)
-  if (!committed.ok) return answer(topics, () => errorCodeOf(committed.reason), byId)
+  if (!committed.ok) return responseOf(topics, () => errorCodeOf(committed.reason), byId)
   // In the order asked, without the partitions that were left out here.
   const outcomes = committed.topics.flatMap(({ partitions }) => partitions).values()
   const nextCode = () => {
     const { reason } = outcomes.next().value!
     return reason === null ? ErrorCode.NONE : errorCodeOf(reason)
   }
-  return answer(topics, nextCode, byId)
+  return responseOf(topics, nextCode, byId)
 }
 
 function exists(topic: TopicImage, { partitionIndex }: AskedPartition): boolean {
@@ -64,7 +64,7 @@ function commitTopic({ name, topicId }: TopicImage, partitions: readonly AskedPa
 }
 
 /** `codeOfKnown` is called once for each partition that exists, in their order. */
-function answer(
+function responseOf(
   topics: readonly { readonly asked: AskedTopic; readonly topic: TopicImage | undefined }[],
   codeOfKnown: () => ErrorCode,
   byId: boolean,

@@ -2,7 +2,7 @@
 
 import { featureFault, shareVersion } from '../../../control-plane/metadata/index.ts'
 import { ErrorCode, type ErrorName, type ShareAcknowledgeRequest } from '../../../foundation/protocol/index.ts'
-import type { AcknowledgeRequest, PartitionAnswer, ShareStateResult } from '../../coordinators/share/index.ts'
+import type { AcknowledgeRequest, PartitionResponse, ShareStateResult } from '../../coordinators/share/index.ts'
 import { currentPermissions } from '../access/enforcement.ts'
 import { deadLettersPastDeny } from '../access/indirect-writes.ts'
 import type { RequestContext } from '../api.ts'
@@ -62,20 +62,20 @@ export function resultFieldsOf(result: ShareStateResult | undefined): {
   return { errorCode, errorMessage: result.message ?? errorMessageOf(errorCode) }
 }
 
-/** Groups the answers of partitions by topic, and names the current leader of those that have moved. */
+/** Groups the responses of partitions by topic, and names the current leader of those that have moved. */
 export function responsesOf<Fields extends object>(
-  answers: readonly PartitionAnswer[],
+  responses: readonly PartitionResponse[],
   hints: LeaderHints,
   { services }: RequestContext,
-  fieldsOf: (answer: PartitionAnswer, topic: string | undefined) => Fields,
+  fieldsOf: (response: PartitionResponse, topic: string | undefined) => Fields,
 ) {
-  return [...Map.groupBy(answers, ({ topicId }) => topicId)].map(([topicId, ofTopic]) => {
+  return [...Map.groupBy(responses, ({ topicId }) => topicId)].map(([topicId, ofTopic]) => {
     const topic = services.coordination.image.topics.byId(topicId)?.name
-    const partitions = ofTopic.map((answer) => {
-      const { partition, fetched, acknowledged } = answer
+    const partitions = ofTopic.map((response) => {
+      const { partition, fetched, acknowledged } = response
       const hasMoved = isMove(fetched) || (acknowledged?.ok === false && isMove(acknowledged.error))
       const currentLeader = hasMoved && topic !== undefined ? hints.leaderOf(topic, partition) : undefined
-      return { partitionIndex: partition, currentLeader, ...fieldsOf(answer, topic) }
+      return { partitionIndex: partition, currentLeader, ...fieldsOf(response, topic) }
     })
     return { topicId, partitions }
   })

@@ -2,7 +2,7 @@ import { addressText, type BrokerId } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { voterAnswer, voterFault } from '../raft-voters.ts'
+import { voterFault, voterResponse } from '../raft-voters.ts'
 
 /**
  * AddRaftVoter, 0 to 1.
@@ -10,7 +10,7 @@ import { voterAnswer, voterFault } from '../raft-voters.ts'
  *   1  the client says whether to wait for the commit
  *
  * Any broker forwards it to the quorum's leader, which first brings the node up to date. The node must already run as an
- * observer. Its first listener is used for Raft streams. The answer always waits for the commit. A node that was started
+ * observer. Its first listener is used for Raft streams. The response always waits for the commit. A node that was started
  * alone answers UNSUPPORTED_VERSION, as Kafka does with static voters.
  */
 export const addRaftVoter = defineApi({
@@ -32,7 +32,7 @@ export const addRaftVoter = defineApi({
       endpoint: addressText({ host, port }),
     }
     const options = { timeoutMs: Math.max(0, timeoutMs) }
-    return { body: voterAnswer(await services.coordination.admin.addVoter(voter, options)) }
+    return { body: voterResponse(await services.coordination.admin.addVoter(voter, options)) }
   },
   errorResponse: (_request, errorCode) => ({ errorCode, errorMessage: errorMessageOf(errorCode) }),
 })

@@ -45,7 +45,7 @@ export const alterPartitionReassignments = defineApi({
         ...top(request, ErrorCode.NONE, context.apiVersion),
         responses: request.topics.map(({ name, partitions }) => ({
           name,
-          partitions: partitions.map(({ partitionIndex }) => answer(partitionIndex, results[next++]!)),
+          partitions: partitions.map(({ partitionIndex }) => responseOf(partitionIndex, results[next++]!)),
         })),
       },
     }
@@ -64,9 +64,9 @@ export const alterPartitionReassignments = defineApi({
 })
 
 type Body = MessageInput<typeof AlterPartitionReassignmentsResponse>
-type PartitionAnswer = Body['responses'][number]['partitions'][number]
+type PartitionResponse = Body['responses'][number]['partitions'][number]
 
-function answer(partitionIndex: number, result: ReassignmentResult): PartitionAnswer {
+function responseOf(partitionIndex: number, result: ReassignmentResult): PartitionResponse {
   if (result.ok) return { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null }
   return { partitionIndex, errorCode: errorCodeOf(result.reason), errorMessage: result.message }
 }

@@ -1,5 +1,5 @@
 import { type AlterReplicaLogDirsRequest, apis, ErrorCode } from '../../../foundation/protocol/index.ts'
-import type { MoveAnswer } from '../../../storage/log/index.ts'
+import type { MoveResult } from '../../../storage/log/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { byTopic } from '../by-topic.ts'
 import { perTurn } from '../limits/in-turns.ts'
@@ -25,20 +25,20 @@ export const alterReplicaLogDirs = defineApi({
       errorCodes.set(each, await outcomeOf(each, context))
       if (errorCodes.size % perTurn === 0) await context.connection.loop.nextTurn()
     }
-    const answers = byTopic(
+    const responses = byTopic(
       asked,
       ({ topic }) => topic,
       (each) => ({ partitionIndex: each.partition, errorCode: errorCodes.get(each)! }),
     )
-    return { body: { results: [...answers].map(([topicName, partitions]) => ({ topicName, partitions })) } }
+    return { body: { results: [...responses].map(([topicName, partitions]) => ({ topicName, partitions })) } }
   },
   errorResponse(request, errorCode) {
-    const answers = byTopic(
+    const responses = byTopic(
       askedPartitions(request),
       ({ topic }) => topic,
       ({ partition }) => ({ partitionIndex: partition, errorCode }),
     )
-    return { results: [...answers].map(([topicName, partitions]) => ({ topicName, partitions })) }
+    return { results: [...responses].map(([topicName, partitions]) => ({ topicName, partitions })) }
   },
 })
 
@@ -59,7 +59,7 @@ function askedPartitions({ dirs }: AlterReplicaLogDirsRequest): Iterable<AskedPa
   return asked.values()
 }
 
-const codes: Readonly<Record<MoveAnswer, ErrorCode>> = {
+const codes: Readonly<Record<MoveResult, ErrorCode>> = {
   moving: ErrorCode.NONE,
   there: ErrorCode.NONE,
   'not-here': ErrorCode.REPLICA_NOT_AVAILABLE,
@@ -76,9 +76,9 @@ async function outcomeOf(
   // Partition -1 of `a` would have the directory name of partition 1 of `a-`.
   if (partition < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   try {
-    const answer = await logDirectories.move(topic, partition, path)
+    const result = await logDirectories.move(topic, partition, path)
     const exists = coordination.image.topics.byName(topic)?.partitions[partition] !== undefined
-    return answer === 'not-here' && !exists ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : codes[answer]
+    return result === 'not-here' && !exists ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : codes[result]
   } catch (error) {
     log.warn({ topic, partition, path, error }, 'replica cannot be moved')
     return ErrorCode.KAFKA_STORAGE_ERROR

@@ -78,7 +78,7 @@ function features({ apiVersion, services }: DataContext): Partial<Body> {
   }
 }
 
-/** The answer to an unknown version, in version 0. It lets the client ask again with a served one. */
+/** The response to an unknown version, in version 0. It lets the client ask again with a served one. */
 export function apiVersionsFallback(own: ServedApi): Body {
   return { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys: [rangeOf(own)] }
 }

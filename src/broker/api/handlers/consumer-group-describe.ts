@@ -29,14 +29,14 @@ export const consumerGroupDescribe = defineApi({
       distinct(groupIds, (groupId) => groupId),
       context,
       async (groupId) =>
-        groupAnswer(await services.groups.describeConsumerGroup(groupId), permissions, includeAuthorizedOperations),
+        groupResponse(await services.groups.describeConsumerGroup(groupId), permissions, includeAuthorizedOperations),
     )
     return { body: { groups } }
   },
   errorResponse: ({ groupIds }, errorCode) => ({ groups: groupIds.map((groupId) => refused(groupId, errorCode)) }),
 })
 
-function groupAnswer(group: DescribeConsumerGroupResponse, permissions: Permissions, hasOperations: boolean) {
+function groupResponse(group: DescribeConsumerGroupResponse, permissions: Permissions, hasOperations: boolean) {
   if (!group.ok) return refused(group.groupId, errorCodeOf(group.reason), group.message)
   const { groupId, state, groupEpoch, assignmentEpoch, assignorName, members } = group
   const topics = new Set(

@@ -16,7 +16,7 @@ import { mutationQuotaMessage, withinMutationQuota } from '../quotas/mutation-qu
  *
  *   2  flexible
  *
- * Any broker takes it. `count` is the new total. Every requested topic is in the answer. Duplicates are refused, and listed
+ * Any broker takes it. `count` is the new total. Every requested topic is in the response. Duplicates are refused, and listed
  * once at the front. Unlike in Kafka, __consumer_offsets cannot grow: groups are placed by the partition count, and would
  * no longer find their offsets.
  */
@@ -27,8 +27,8 @@ export const createPartitions = defineApi({
   async handle(request, context) {
     const times = new Map<string, number>()
     for (const { name } of request.topics) times.set(name, (times.get(name) ?? 0) + 1)
-    const answers: TopicAnswer[] = []
-    for (const [name, count] of times) if (count > 1) answers.push(twice(name))
+    const responses: TopicResponse[] = []
+    for (const [name, count] of times) if (count > 1) responses.push(twice(name))
     const wanted = request.topics.filter(({ name }) => times.get(name) === 1).map(askedOf)
     const options = { timeoutMs: Math.max(0, request.timeoutMs), validateOnly: request.validateOnly }
     const { admin, image } = context.services.coordination
@@ -41,18 +41,18 @@ export const createPartitions = defineApi({
     for (const [i, result] of results.entries()) {
       const { name } = wanted[i]!
       if (result === undefined)
-        answers.push({ name, errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED, errorMessage: mutationQuotaMessage })
-      else if (result.ok) answers.push({ name, errorCode: ErrorCode.NONE, errorMessage: null })
-      else answers.push({ name, errorCode: errorCodeOf(result.reason), errorMessage: result.message })
+        responses.push({ name, errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED, errorMessage: mutationQuotaMessage })
+      else if (result.ok) responses.push({ name, errorCode: ErrorCode.NONE, errorMessage: null })
+      else responses.push({ name, errorCode: errorCodeOf(result.reason), errorMessage: result.message })
     }
-    return { body: { results: answers } }
+    return { body: { results: responses } }
   },
   errorResponse: (request, errorCode) => ({
     results: request.topics.map(({ name }) => ({ name, errorCode, errorMessage: errorMessageOf(errorCode) })),
   }),
 })
 
-type TopicAnswer = MessageInput<typeof CreatePartitionsResponse>['results'][number]
+type TopicResponse = MessageInput<typeof CreatePartitionsResponse>['results'][number]
 
 function askedOf({ name, count, assignments }: CreatePartitionsRequest['topics'][number]): Asked {
   if (assignments === null) return { name, totalCount: count }
@@ -63,6 +63,6 @@ function askedOf({ name, count, assignments }: CreatePartitionsRequest['topics']
   }
 }
 
-function twice(name: string): TopicAnswer {
+function twice(name: string): TopicResponse {
   return { name, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'Duplicate topic in the request' }
 }

@@ -51,7 +51,7 @@ export const describeDelegationToken = refusing(apis.DescribeDelegationToken, { 
 function refusing<Request extends ApiMessage, Response extends ApiMessage>(
   api: Api<Request, Response>,
   versions: ServedApi['versions'],
-  answer: (refusal: Refusal, request: MessageType<Request>) => MessageInput<Response>,
+  responseOf: (refusal: Refusal, request: MessageType<Request>) => MessageInput<Response>,
   isPermitted: (request: MessageType<Request>, context: RequestContext) => boolean = () => true,
 ): ServedApi {
   return defineApi({
@@ -62,13 +62,13 @@ function refusing<Request extends ApiMessage, Response extends ApiMessage>(
       const { apiVersion, session } = context
       const requester = session.principal
       const refuse = (errorCode: ErrorCode, timestampMs = -1) => ({
-        body: answer({ errorCode, timestampMs, apiVersion, requester }, request),
+        body: responseOf({ errorCode, timestampMs, apiVersion, requester }, request),
       })
       if (requester.name === anonymous.name) return refuse(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
       if (!isPermitted(request, context)) return refuse(ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED)
       return refuse(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, 0)
     },
     errorResponse: (request, errorCode, apiVersion) =>
-      answer({ errorCode, apiVersion, requester: anonymous, timestampMs: -1 }, request),
+      responseOf({ errorCode, apiVersion, requester: anonymous, timestampMs: -1 }, request),
   })
 }

@@ -16,7 +16,7 @@ import { mutationQuotaMessage, withinMutationQuota } from '../quotas/mutation-qu
  *
  *   4  flexible     5  error messages     6  by name or by id
  *
- * Any broker takes it. A topic that is named twice, or both by name and by id, is refused, in one answer,
+ * Any broker takes it. A topic that is named twice, or both by name and by id, is refused, in one response,
  * and the others are deleted.
  */
 export const deleteTopics = defineApi({
@@ -47,7 +47,7 @@ export const deleteTopics = defineApi({
     })
     let next = 0
     const responses = asked.flatMap((topic, i) => {
-      if (!isRefused[i]) return topicAnswer(topic, results[next++], context.apiVersion)
+      if (!isRefused[i]) return topicResponse(topic, results[next++], context.apiVersion)
       const all = namings.get(names[i]!)!
       if (all[0] !== topic) return [] // reported at its first occurrence
       const name = all.find((each) => each.name !== null)?.name ?? null
@@ -68,14 +68,14 @@ interface AskedTopic {
   readonly name: string | null
   readonly topicId: Uuid
 }
-type TopicAnswer = MessageInput<typeof DeleteTopicsResponse>['responses'][number]
+type TopicResponse = MessageInput<typeof DeleteTopicsResponse>['responses'][number]
 
 function askedTopics(request: DeleteTopicsRequest, apiVersion: number): readonly AskedTopic[] {
   return apiVersion >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: zeroUuid }))
 }
 
-/** The answer for a topic that the client may not delete. It tells only what the client may describe. */
-function denialOf(asked: AskedTopic, { permissions, services }: RequestContext): TopicAnswer | undefined {
+/** The response for a topic that the client may not delete. It tells only what the client may describe. */
+function denialOf(asked: AskedTopic, { permissions, services }: RequestContext): TopicResponse | undefined {
   if (permissions.has('delete', 'cluster')) return undefined
   const { topics } = services.coordination.image
   const refused = (topic: AskedTopic, errorCode: ErrorCode) => refusedTopic(topic, errorCode, errorMessageOf(errorCode))
@@ -97,7 +97,7 @@ function deleteRequest({ name, topicId }: AskedTopic): DeleteTopicRequest {
   return name === null ? { topicId } : { name }
 }
 
-function topicAnswer(asked: AskedTopic, result: DeleteTopicResult | undefined, apiVersion: number): TopicAnswer {
+function topicResponse(asked: AskedTopic, result: DeleteTopicResult | undefined, apiVersion: number): TopicResponse {
   if (result === undefined) return refusedTopic(asked, ErrorCode.THROTTLING_QUOTA_EXCEEDED, mutationQuotaMessage)
   if (result.ok) return { name: result.name, topicId: result.topicId, errorCode: ErrorCode.NONE }
   const errorCode = errorCodeOf(result.reason)
@@ -106,6 +106,6 @@ function topicAnswer(asked: AskedTopic, result: DeleteTopicResult | undefined, a
   return refusedTopic(asked, isTooNew ? ErrorCode.INVALID_REQUEST : errorCode, result.message)
 }
 
-function refusedTopic({ name, topicId }: AskedTopic, errorCode: ErrorCode, errorMessage: string | null): TopicAnswer {
+function refusedTopic({ name, topicId }: AskedTopic, errorCode: ErrorCode, errorMessage: string | null): TopicResponse {
   return { name, topicId, errorCode, errorMessage }
 }

@@ -34,7 +34,7 @@ export const describeCluster = defineApi({
       errorCode: ErrorCode.NONE,
       clusterId: context.services.clusterId,
       controllerId: controllerIdOf(live, context),
-      brokers: brokerAnswers(request.includeFencedBrokers, context),
+      brokers: brokerResponses(request.includeFencedBrokers, context),
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? authorizedOperations(context.permissions, 'cluster')
         : operationsNotAsked,
@@ -72,7 +72,7 @@ const controllers = 2
 
 type Body = MessageInput<typeof DescribeClusterResponse>
 
-function brokerAnswers(includeFenced: boolean, context: RequestContext): Body['brokers'] {
+function brokerResponses(includeFenced: boolean, context: RequestContext): Body['brokers'] {
   return [...context.services.coordination.image.cluster.brokers()].flatMap((broker) => {
     const endpoint = broker.fenced && !includeFenced ? undefined : endpointOf(broker, context)
     if (endpoint === undefined) return []

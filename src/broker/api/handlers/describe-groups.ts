@@ -26,16 +26,16 @@ export const describeGroups = defineApi({
     )
     const operationsOf = ({ groupId }: DescribeGroupResponse) =>
       request.includeAuthorizedOperations ? authorizedOperations(permissions, 'group', groupId) : operationsNotAsked
-    return { body: { groups: described.map((group) => groupAnswer(group, operationsOf(group), apiVersion)) } }
+    return { body: { groups: described.map((group) => groupResponse(group, operationsOf(group), apiVersion)) } }
   },
   errorResponse: (request, errorCode, apiVersion) => ({
     groups: request.groups.map((groupId) => refused(groupId, errorCode, '', apiVersion)),
   }),
 })
 
-type GroupAnswer = MessageInput<typeof DescribeGroupsResponse>['groups'][number]
+type GroupResponse = MessageInput<typeof DescribeGroupsResponse>['groups'][number]
 
-function groupAnswer(group: DescribeGroupResponse, operations: number, apiVersion: number): GroupAnswer {
+function groupResponse(group: DescribeGroupResponse, operations: number, apiVersion: number): GroupResponse {
   if (!group.ok) {
     if (group.reason !== 'group-id-not-found') return refused(group.groupId, errorCodeOf(group.reason), '', apiVersion)
     if (apiVersion >= 6) return refused(group.groupId, ErrorCode.GROUP_ID_NOT_FOUND, 'Dead', apiVersion)
@@ -59,7 +59,7 @@ function groupAnswer(group: DescribeGroupResponse, operations: number, apiVersio
   }
 }
 
-function refused(groupId: string, errorCode: ErrorCode, groupState: string, apiVersion: number): GroupAnswer {
+function refused(groupId: string, errorCode: ErrorCode, groupState: string, apiVersion: number): GroupResponse {
   return {
     errorCode,
     groupId,

@@ -21,14 +21,14 @@ export const describeProducers = defineApi({
   access: { list: { kind: 'topic', requestFields: ['topics'], responseField: 'topics' }, each: 'read' },
   async handle(request, context) {
     const asked = distinct(request.topics, ({ name }) => name)
-    const answers = await groupsInTurns(
+    const responses = await groupsInTurns(
       inTurns,
       asked,
       ({ partitionIndexes }) => [...new Set(partitionIndexes)],
       context,
       ({ name }, partition) => describe(name, partition, context),
     )
-    return { body: { topics: asked.map(({ name }, index) => ({ name, partitions: answers[index]! })) } }
+    return { body: { topics: asked.map(({ name }, index) => ({ name, partitions: responses[index]! })) } }
   },
   errorResponse: (request, errorCode) => ({
     topics: request.topics.map(({ name, partitionIndexes }) => ({
@@ -38,19 +38,21 @@ export const describeProducers = defineApi({
   }),
 })
 
-type PartitionAnswer = MessageInput<typeof DescribeProducersResponse>['topics'][number]['partitions'][number]
+type PartitionResponse = MessageInput<typeof DescribeProducersResponse>['topics'][number]['partitions'][number]
 
-async function describe(topic: string, partition: number, { services }: RequestContext): Promise<PartitionAnswer> {
+async function describe(topic: string, partition: number, { services }: RequestContext): Promise<PartitionResponse> {
   if (!isLegalTopicName(topic)) return refused(partition, ErrorCode.INVALID_TOPIC_EXCEPTION)
   const found = await services.replicas.activeProducers({ topic, partition })
   if (!found.ok) {
-    const answer = refused(partition, errorCodeOf(found.reason))
+    const response = refused(partition, errorCodeOf(found.reason))
     // As in Kafka, only topic errors have a message.
-    return services.coordination.image.topics.byName(topic) === undefined ? answer : { ...answer, errorMessage: null }
+    return services.coordination.image.topics.byName(topic) === undefined
+      ? response
+      : { ...response, errorMessage: null }
   }
   return { partitionIndex: partition, errorCode: ErrorCode.NONE, activeProducers: found.producers }
 }
 
-function refused(partitionIndex: number, errorCode: ErrorCode): PartitionAnswer {
+function refused(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
   return { partitionIndex, errorCode, errorMessage: errorMessageOf(errorCode), activeProducers: [] }
 }

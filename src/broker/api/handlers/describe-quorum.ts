@@ -17,7 +17,7 @@ import { unlessOutage } from '../routing/outage.ts'
  * metadata topic is told about nothing.
  *
  * Differs from Kafka: without a majority REQUEST_TIMED_OUT comes at once, and its message names the missing voters.
- * In ZooKeeper mode, where Kafka does not serve it, the answer is an error that says whether the ensemble is reached.
+ * In ZooKeeper mode, where Kafka does not serve it, the response is an error that says whether the ensemble is reached.
  */
 export const describeQuorum = defineApi({
   api: apis.DescribeQuorum,
@@ -48,7 +48,7 @@ export const describeQuorum = defineApi({
 })
 
 type Body = MessageInput<typeof DescribeQuorumResponse>
-type PartitionAnswer = Body['topics'][number]['partitions'][number]
+type PartitionResponse = Body['topics'][number]['partitions'][number]
 
 function withoutQuorum({ apiVersion, services }: RequestContext): Body {
   const reason = services.coordination.outage?.reason
@@ -62,7 +62,7 @@ async function askLeader(context: RequestContext): Promise<Body> {
   const asked = coordination.admin.describeQuorum({ timeoutMs: config.values.requestTimeoutMs })
   for (;;) {
     const quorum = await unlessOutage(asked, coordination, platform.timers)
-    if (quorum !== undefined) return answer(quorum, context)
+    if (quorum !== undefined) return responseOf(quorum, context)
     const errorMessage = await noMajorityText(context)
     if (errorMessage !== undefined) {
       return {
@@ -86,9 +86,9 @@ async function noMajorityText({ services }: RequestContext): Promise<string | un
   return `No majority: nodes ${listText(ids)} are ${state}; start ${lacking === 1 ? 'one' : lacking} of them`
 }
 
-function answer(quorum: QuorumFacts, { apiVersion, services }: RequestContext): Body {
+function responseOf(quorum: QuorumFacts, { apiVersion, services }: RequestContext): Body {
   const nowMs = services.platform.clock.now()
-  const memberAnswer = ({ id, directoryId, logEndOffset, lastContactMs, lastCaughtUpMs }: QuorumMember) => ({
+  const memberResponse = ({ id, directoryId, logEndOffset, lastContactMs, lastCaughtUpMs }: QuorumMember) => ({
     replicaId: id,
     logEndOffset,
     lastFetchTimestamp: timeOf(lastContactMs, nowMs),
@@ -100,8 +100,8 @@ function answer(quorum: QuorumFacts, { apiVersion, services }: RequestContext): 
     leaderId: quorum.leaderId,
     leaderEpoch: quorum.term,
     highWatermark: quorum.highWatermark,
-    currentVoters: quorum.voters.map(memberAnswer),
-    observers: quorum.observers.map(memberAnswer),
+    currentVoters: quorum.voters.map(memberResponse),
+    observers: quorum.observers.map(memberResponse),
   }
   const nodes = apiVersion >= 2 ? { nodes: nodesOf(quorum, services.coordination.image) } : {}
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
@@ -139,7 +139,7 @@ function refusedPartition(partitionIndex: number, errorCode: ErrorCode, { apiVer
   return none(partitionIndex, errorCode, apiVersion)
 }
 
-function none(partitionIndex: number, errorCode: ErrorCode, apiVersion: number): PartitionAnswer {
+function none(partitionIndex: number, errorCode: ErrorCode, apiVersion: number): PartitionResponse {
   return {
     partitionIndex,
     ...top(errorCode, apiVersion),

@@ -46,7 +46,7 @@ export const describeShareGroupOffsets = defineApi({
     const asked = distinct(request.groups, ({ groupId }) => groupId)
     const maxListed = Math.min(request.maxListedJobs, jobListLimits.jobs)
     const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes, isUnread: request.isUnread }
-    const answer = (group: AskedGroup) =>
+    const responseOf = (group: AskedGroup) =>
       request.asksLeader
         ? request.asksDeletions
           ? findDeletions(group, context)
@@ -54,7 +54,7 @@ export const describeShareGroupOffsets = defineApi({
         : describe(group, context)
     const foundJobs = request.jobLookups && (await lookUpJobs(request.jobLookups, context))
     const abilities = { changesJobs: request.asksLeader, clearsJobs: request.asksLeader }
-    return { body: { groups: await inTurns(asked, context, answer), foundJobs, ...abilities } }
+    return { body: { groups: await inTurns(asked, context, responseOf), foundJobs, ...abilities } }
   },
   errorResponse: ({ groups }, errorCode) => ({
     groups: groups.map(({ groupId }) => ({ groupId, topics: [], ...errorFieldsOf(errorCode) })),

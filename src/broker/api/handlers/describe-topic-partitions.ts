@@ -11,7 +11,7 @@ import {
 import { authorizedOperations } from '../access/authorized-operations.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { liveEndpoints } from '../routing/endpoints.ts'
-import { partitionAnswer } from '../routing/partition-answer.ts'
+import { partitionResponse } from '../routing/partition-response.ts'
 
 /**
  * DescribeTopicPartitions, 0.
@@ -37,7 +37,7 @@ export const describeTopicPartitions = defineApi({
     const { visible = [], hidden = [] } = Object.groupBy(askedNames(request, context), (name) =>
       permissions[isNamed ? 'authorize' : 'has']('describe', 'topic', name) ? 'visible' : 'hidden',
     )
-    const body = answer(request, visible, context)
+    const body = responseOf(request, visible, context)
     const denied = isNamed ? hidden.map((name) => refusedTopic(name, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) : []
     return { body: { ...body, topics: [...body.topics, ...denied] } }
   },
@@ -50,14 +50,14 @@ function isCursorValid({ cursor, topics }: DescribeTopicPartitionsRequest): bool
 }
 
 type Body = MessageInput<typeof DescribeTopicPartitionsResponse>
-type TopicAnswer = Body['topics'][number]
+type TopicResponse = Body['topics'][number]
 
-function answer(request: DescribeTopicPartitionsRequest, names: readonly string[], context: RequestContext): Body {
+function responseOf(request: DescribeTopicPartitionsRequest, names: readonly string[], context: RequestContext): Body {
   const { coordination, config } = context.services
   const { cursor } = request
   const reachable = new Set(liveEndpoints(context).map(({ nodeId }) => nodeId))
   const isNamed = request.topics.length > 0
-  const topics: TopicAnswer[] = []
+  const topics: TopicResponse[] = []
   let left = Math.max(1, Math.min(request.responsePartitionLimit, config.values.maxRequestPartitionSizeLimit))
   for (const name of names) {
     if (left === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } }
@@ -69,9 +69,9 @@ function answer(request: DescribeTopicPartitionsRequest, names: readonly string[
     }
     const end = Math.min(topic.partitions.length, first + left)
     topics.push({
-      ...topicAnswer(topic, ErrorCode.NONE, context),
+      ...topicResponse(topic, ErrorCode.NONE, context),
       partitions: topic.partitions.slice(first, end).map((partition) => ({
-        ...partitionAnswer(partition, reachable, context, true),
+        ...partitionResponse(partition, reachable, context, true),
         eligibleLeaderReplicas: partition.elr,
         lastKnownElr: partition.lastKnownElr,
       })),
@@ -91,11 +91,11 @@ function askedNames({ topics, cursor }: DescribeTopicPartitionsRequest, context:
   return [...names].sort()
 }
 
-function topicAnswer(
+function topicResponse(
   { name, topicId }: Pick<TopicImage, 'name' | 'topicId'>,
   errorCode: ErrorCode,
   { permissions }: RequestContext,
-): TopicAnswer {
+): TopicResponse {
   return {
     errorCode,
     name,
@@ -106,15 +106,15 @@ function topicAnswer(
   }
 }
 
-function missingTopic(name: string, context: RequestContext): TopicAnswer {
+function missingTopic(name: string, context: RequestContext): TopicResponse {
   const errorCode = isLegalTopicName(name) ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION
-  return topicAnswer({ name, topicId: zeroUuid }, errorCode, context)
+  return topicResponse({ name, topicId: zeroUuid }, errorCode, context)
 }
 
 function refused(request: DescribeTopicPartitionsRequest, errorCode: ErrorCode): Body {
   return { topics: request.topics.map(({ name }) => refusedTopic(name, errorCode)) }
 }
 
-function refusedTopic(name: string, errorCode: ErrorCode): TopicAnswer {
+function refusedTopic(name: string, errorCode: ErrorCode): TopicResponse {
   return { errorCode, name, topicId: zeroUuid, partitions: [] }
 }

@@ -16,7 +16,7 @@ import { errorCodeOf, errorMessageOf } from '../errors.ts'
  *   1  the kind of election, an error of the whole     2  flexible
  *
  * Any broker takes it. Each partition is elected by itself. Null is all partitions: those that have the right leader already are
- * then left out of the answer, and when they are named they are ELECTION_NOT_NEEDED.
+ * then left out of the response, and when they are named they are ELECTION_NOT_NEEDED.
  */
 export const electLeaders = defineApi({
   api: apis.ElectLeaders,
@@ -41,7 +41,9 @@ export const electLeaders = defineApi({
       topicPartitions?.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))) ?? null
     const options = { timeoutMs: Math.max(0, request.timeoutMs) }
     const results = await context.services.coordination.admin.electLeaders({ electionType: type, partitions }, options)
-    return { body: { ...top(ErrorCode.NONE, context.apiVersion), replicaElectionResults: answersTo(request, results) } }
+    return {
+      body: { ...top(ErrorCode.NONE, context.apiVersion), replicaElectionResults: responsesTo(request, results) },
+    }
   },
   errorResponse: (request, errorCode, apiVersion) => refused(request, errorCode, apiVersion, errorMessageOf(errorCode)),
 })
@@ -49,16 +51,16 @@ export const electLeaders = defineApi({
 const electionTypes: Readonly<Record<number, 'preferred' | 'unclean'>> = { 0: 'preferred', 1: 'unclean' }
 
 type Body = MessageInput<typeof ElectLeadersResponse>
-type PartitionAnswer = Body['replicaElectionResults'][number]['partitionResult'][number]
+type PartitionResponse = Body['replicaElectionResults'][number]['partitionResult'][number]
 
-/** A topic that was named is in the answer, also with no partitions. */
-function answersTo({ topicPartitions }: ElectLeadersRequest, results: readonly ElectLeaderResult[]) {
-  const answers = byTopic(results, ({ topic }) => topic, answer)
-  for (const { topic } of topicPartitions ?? []) if (!answers.has(topic)) answers.set(topic, [])
-  return [...answers].map(([topic, partitionResult]) => ({ topic, partitionResult }))
+/** A topic that was named is in the response, also with no partitions. */
+function responsesTo({ topicPartitions }: ElectLeadersRequest, results: readonly ElectLeaderResult[]) {
+  const responses = byTopic(results, ({ topic }) => topic, responseOf)
+  for (const { topic } of topicPartitions ?? []) if (!responses.has(topic)) responses.set(topic, [])
+  return [...responses].map(([topic, partitionResult]) => ({ topic, partitionResult }))
 }
 
-function answer(result: ElectLeaderResult): PartitionAnswer {
+function responseOf(result: ElectLeaderResult): PartitionResponse {
   const partitionId = result.partition
   if (result.ok) return { partitionId, errorCode: ErrorCode.NONE, errorMessage: null }
   return { partitionId, errorCode: errorCodeOf(result.reason), errorMessage: result.message }

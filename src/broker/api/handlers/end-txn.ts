@@ -9,7 +9,7 @@ import { acrossCoordinatorMoves } from '../producers/coordinator-moves.ts'
  *
  *   2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE     5  raises the epoch and returns it (KIP-890)
  *
- * Differs from Kafka: the answer waits briefly for the markers. Versions 0 and 1 follow a coordinator that has moved.
+ * Differs from Kafka: the response waits briefly for the markers. Versions 0 and 1 follow a coordinator that has moved.
  */
 export const endTxn = defineApi({
   api: apis.EndTxn,

@@ -44,11 +44,11 @@ export const findCoordinator = defineApi({
   async handle(request, context) {
     const keys = keysOf(request, context.apiVersion)
     const found = await inTurns(keys, context, (key) => find(key, request.keyType, context))
-    return { body: answer(keys, found, context.apiVersion) }
+    return { body: responseOf(keys, found, context.apiVersion) }
   },
   errorResponse(request, errorCode, apiVersion) {
     const keys = keysOf(request, apiVersion)
-    return answer(
+    return responseOf(
       keys,
       keys.map(() => refused(errorCode)),
       apiVersion,
@@ -69,14 +69,14 @@ interface Found {
 const coordinatorWaitMs = 3000
 const lookAgainMs = 10
 
-/** The answers of a coordinator that is about to lead, or is loading. */
+/** The responses of a coordinator that is about to lead, or is loading. */
 const notYetThere: ReadonlySet<string> = new Set(['not-coordinator', 'coordinator-load-in-progress'])
 
 function keysOf(request: FindCoordinatorRequest, apiVersion: number): readonly string[] {
   return apiVersion >= 4 ? request.coordinatorKeys : [request.key]
 }
 
-function answer(keys: readonly string[], found: readonly Found[], apiVersion: number): Body {
+function responseOf(keys: readonly string[], found: readonly Found[], apiVersion: number): Body {
   if (apiVersion >= 4) return { coordinators: keys.map((key, i) => ({ key, ...found[i]! })) }
   return found[0]!
 }

@@ -15,7 +15,7 @@ import { heapClientOf } from '../limits/heap-client.ts'
  * Without a transactional id: a new id with epoch 0, whatever the request says of a current one, as in Kafka;
  * but an id without an epoch, or an epoch without an id, is refused.
  *
- * With a transactional id: aborts its open transaction and raises its epoch. While `transaction.version` is 0 the answer is
+ * With a transactional id: aborts its open transaction and raises its epoch. While `transaction.version` is 0 the response is
  * TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only code that every client takes as final. So it is for the ids of schedulers.
  * Tools abort a transaction in the same way as a new producer does, so both get an audit line.
  * A new id that the memory budget refuses gets COORDINATOR_LOAD_IN_PROGRESS.

@@ -43,14 +43,14 @@ const changeJobs = defineApi({
     )
     if (!led.ok) return { body: unchanged(led.errorCode, led.errorMessage) }
     // An outcome without a write is true only if no other leader has taken over.
-    const [answer, isLeader] = await Promise.all([
+    const [response, isLeader] = await Promise.all([
       led.schedules.change({ topic, partition }, changes, led.leaderEpoch, heapClientOf(context)),
       led.schedules.proveLeadership({ topic, partition }, led.leaderEpoch),
     ])
     const quota = quotaOf('produce', context)
-    if (quota !== undefined) charge(quota, Math.max(context.requestBytes, answer?.writtenBytes ?? 0), context)
-    if (answer === undefined || !isLeader) return { body: unchanged(ErrorCode.NOT_LEADER_OR_FOLLOWER) }
-    const { refusal, results } = answer
+    if (quota !== undefined) charge(quota, Math.max(context.requestBytes, response?.writtenBytes ?? 0), context)
+    if (response === undefined || !isLeader) return { body: unchanged(ErrorCode.NOT_LEADER_OR_FOLLOWER) }
+    const { refusal, results } = response
     return {
       body: refusal ? unchanged(errorCodeOf(refusal.reason), refusal.message) : { errorCode: ErrorCode.NONE, results },
     }

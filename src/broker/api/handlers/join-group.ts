@@ -8,12 +8,12 @@ import { withinGroupBudget } from '../limits/group-budget.ts'
  * JoinGroup, 0 to 9.
  *
  *   1  rebalance timeout (in 0 it is the session timeout)     6  flexible
- *   2  throttle time                                          7  the type of protocol in the answer
+ *   2  throttle time                                          7  the type of protocol in the response
  *   4  a new member is given its id first (KIP-394)           8  why it joins
  *   5  static members                                         9  a leader may keep its assignment
  *
- * Trips clients: the answer waits until the whole group has joined, with everything behind it on the connection. Only the
- * leader's answer has members. With an error the protocol's name is null from 7 on, and '' before.
+ * Trips clients: the response waits until the whole group has joined, with everything behind it on the connection. Only the
+ * leader's response has members. With an error the protocol's name is null from 7 on, and '' before.
  */
 export const joinGroup = defineApi({
   api: apis.JoinGroup,

@@ -29,14 +29,14 @@ export const listOffsets = defineApi({
   access: { list: { kind: 'topic', requestFields: ['topics'], responseField: 'topics' }, each: 'describe' },
   async handle(request, context) {
     const { asked, counts } = distinctPartitions(request.topics)
-    const answers = await inTurns(asked, context, ({ name, partition, isRepeated }) => {
+    const responses = await inTurns(asked, context, ({ name, partition, isRepeated }) => {
       if (isRepeated) return nothingFound(partition.partitionIndex, ErrorCode.INVALID_REQUEST)
       return listOffset(name, partition, request, context)
     })
     let next = 0
     const topics = counts.map(({ name, size }) => {
       next += size
-      return { name, partitions: answers.slice(next - size, next) }
+      return { name, partitions: responses.slice(next - size, next) }
     })
     return { body: { topics } }
   },
@@ -48,7 +48,7 @@ export const listOffsets = defineApi({
   }),
 })
 
-type PartitionAnswer = MessageInput<typeof ListOffsetsResponse>['topics'][number]['partitions'][number]
+type PartitionResponse = MessageInput<typeof ListOffsetsResponse>['topics'][number]['partitions'][number]
 
 type AskedPartition = ListOffsetsRequest['topics'][number]['partitions'][number]
 interface Asked {
@@ -97,7 +97,7 @@ async function listOffset(
   asked: ListOffsetsRequest['topics'][number]['partitions'][number],
   { isolationLevel, replicaId, timeoutMs, needsRetention }: ListOffsetsRequest,
   context: RequestContext,
-): Promise<PartitionAnswer> {
+): Promise<PartitionResponse> {
   const { partitionIndex, timestamp, currentLeaderEpoch } = asked
   const special = timestamp < 0n ? specials.get(timestamp) : undefined
   if (timestamp < 0n && (special === undefined || context.apiVersion < special.sinceVersion)) {
@@ -129,6 +129,6 @@ async function listOffset(
   }
 }
 
-function nothingFound(partitionIndex: number, errorCode: ErrorCode): PartitionAnswer {
+function nothingFound(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
   return { partitionIndex, errorCode, timestamp: -1n, offset: -1 }
 }

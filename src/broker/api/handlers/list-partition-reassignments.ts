@@ -7,7 +7,7 @@ import { errorMessageOf } from '../errors.ts'
  * ListPartitionReassignments, 0.
  *
  * Lists running reassignments; null means all topics. Named partitions that are unknown or not being reassigned are left
- * out. Any broker forwards the request to the controller, so all brokers give the same answer.
+ * out. Any broker forwards the request to the controller, so all brokers give the same response.
  */
 export const listPartitionReassignments = defineApi({
   api: apis.ListPartitionReassignments,
@@ -23,7 +23,7 @@ export const listPartitionReassignments = defineApi({
       ) ?? null
     const options = { timeoutMs: Math.max(0, timeoutMs) }
     const ongoing = await context.services.coordination.admin.listPartitionReassignments(asked, options)
-    const answers = byTopic(
+    const responses = byTopic(
       ongoing,
       ({ topic }) => topic,
       ({ partition, replicas, addingReplicas, removingReplicas }) => ({
@@ -33,8 +33,8 @@ export const listPartitionReassignments = defineApi({
         removingReplicas,
       }),
     )
-    const topicAnswers = [...answers].map(([name, partitions]) => ({ name, partitions }))
-    return { body: { errorCode: ErrorCode.NONE, errorMessage: null, topics: topicAnswers } }
+    const topicResponses = [...responses].map(([name, partitions]) => ({ name, partitions }))
+    return { body: { errorCode: ErrorCode.NONE, errorMessage: null, topics: topicResponses } }
   },
   errorResponse: ({ topics }, errorCode) => ({
     errorCode,

@@ -10,7 +10,7 @@ import { withinGroupBudget } from '../limits/group-budget.ts'
  *   6       leader epochs                     8  flexible           10  topics by id
  *
  * Trips clients: partitions that don't exist are refused one by one, the others are committed. Metadata and leader epoch come
- * back from OffsetFetch as they were. The answer waits until the commit is stored.
+ * back from OffsetFetch as they were. The response waits until the commit is stored.
  */
 export const offsetCommit = defineApi({
   api: apis.OffsetCommit,

@@ -31,8 +31,8 @@ export const offsetDelete = defineApi({
     if (!deleted.ok) return { body: refused(errorCodeOf(deleted.reason)) }
     const reasons = deleted.topics.flatMap(({ partitions }) => partitions.map(({ reason }) => reason))
     let next = 0
-    const answered = topics.filter(({ partitions }) => partitions.length > 0)
-    const answers = answered.map(({ name, partitions }) => ({
+    const named = topics.filter(({ partitions }) => partitions.length > 0)
+    const responses = named.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => {
         if (denied.has(name)) return { partitionIndex, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
@@ -40,7 +40,7 @@ export const offsetDelete = defineApi({
         return { partitionIndex, errorCode: reason === null ? ErrorCode.NONE : errorCodeOf(reason) }
       }),
     }))
-    return { body: { errorCode: ErrorCode.NONE, topics: answers } }
+    return { body: { errorCode: ErrorCode.NONE, topics: responses } }
   },
   errorResponse: (_request, errorCode) => refused(errorCode),
 })

@@ -53,8 +53,8 @@ export const offsetFetch = defineApi({
     if (context.session.isLibrdkafka && fetched.some((group) => lacksProof(group, context)))
       return { close: 'The coordinator cannot prove that it still leads' }
     const { apiVersion } = context
-    if (apiVersion < 8) return { body: singleAnswer(asked[0]!, fetched[0]!, context) }
-    return { body: { groups: asked.map((group, i) => groupAnswer(group, fetched[i]!, context)) } }
+    if (apiVersion < 8) return { body: singleResponse(asked[0]!, fetched[0]!, context) }
+    return { body: { groups: asked.map((group, i) => groupResponse(group, fetched[i]!, context)) } }
   },
   errorResponse: refusedAll,
 })
@@ -181,14 +181,14 @@ function known(topics: AskedGroup['topics']): { topic: string; partitions: reado
   return topics?.flatMap(({ topic, partitions }) => (topic === undefined ? [] : [{ topic, partitions }])) ?? null
 }
 
-function singleAnswer({ topics }: AskedGroup, fetched: FetchedGroup, context: RequestContext): Body {
+function singleResponse({ topics }: AskedGroup, fetched: FetchedGroup, context: RequestContext): Body {
   const { apiVersion } = context
   if (!fetched.ok) {
     const asked = known(topics)?.map(({ topic, partitions }) => ({ name: topic, partitionIndexes: partitions })) ?? null
     return refusedSingle(asked, errorCodeOf(fetched.reason), apiVersion)
   }
   return {
-    topics: topicAnswers(topics, fetched, context).map(({ topic, partitions }) => ({ name: topic, partitions })),
+    topics: topicResponses(topics, fetched, context).map(({ topic, partitions }) => ({ name: topic, partitions })),
     errorCode: ErrorCode.NONE,
   }
 }
@@ -209,7 +209,7 @@ function refusedSingle(topics: OffsetFetchRequest['topics'], errorCode: ErrorCod
   }
 }
 
-function groupAnswer(
+function groupResponse(
   asked: AskedGroup,
   fetched: FetchedGroup,
   context: RequestContext,
@@ -217,7 +217,7 @@ function groupAnswer(
   const { groupId } = asked
   if (!fetched.ok) return { groupId, topics: [], errorCode: errorCodeOf(fetched.reason) }
   const { apiVersion, services } = context
-  const found = topicAnswers(asked.topics, fetched, context)
+  const found = topicResponses(asked.topics, fetched, context)
     .map(({ topic, partitions }) => {
       const topicId = apiVersion < 10 ? zeroUuid : services.coordination.image.topics.byName(topic)?.topicId
       // Committed offsets may belong to deleted topics, which have no id to report.
@@ -234,14 +234,14 @@ function groupAnswer(
 }
 
 /** A topic that the client may not describe is refused if it was named, and otherwise left out. */
-function topicAnswers(
+function topicResponses(
   named: AskedGroup['topics'],
   fetched: Extract<FetchedGroup, { ok: true }>,
   { permissions }: RequestContext,
 ) {
   const visible = fetched.topics.filter(({ topic }) => named !== null || permissions.has('describe', 'topic', topic))
   return visible.map(({ topic, partitions }) => {
-    if (permissions.authorize('describe', 'topic', topic)) return { topic, partitions: partitions.map(offsetAnswer) }
+    if (permissions.authorize('describe', 'topic', topic)) return { topic, partitions: partitions.map(offsetResponse) }
     return {
       topic,
       partitions: partitions.map(({ partition }) => refusedOffset(partition, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
@@ -250,10 +250,10 @@ function topicAnswers(
 }
 
 function refusedOffset(partition: number, errorCode: ErrorCode) {
-  return { ...offsetAnswer({ partition, offset: -1, leaderEpoch: -1, metadata: '' }), errorCode }
+  return { ...offsetResponse({ partition, offset: -1, leaderEpoch: -1, metadata: '' }), errorCode }
 }
 
-function offsetAnswer({ partition, offset, leaderEpoch, metadata, isUnstable }: FetchedOffset) {
+function offsetResponse({ partition, offset, leaderEpoch, metadata, isUnstable }: FetchedOffset) {
   return {
     partitionIndex: partition,
     committedOffset: offset,

@@ -27,14 +27,14 @@ export const offsetForLeaderEpoch = defineApi({
     orCluster: 'clusterAction',
   },
   async handle({ topics }, context) {
-    const answers = await groupsInTurns(
+    const responses = await groupsInTurns(
       inTurns,
       topics,
       ({ partitions }) => partitions,
       context,
       ({ topic }, partition) => endOffset(topic, partition, context),
     )
-    return { body: { topics: topics.map(({ topic }, index) => ({ topic, partitions: answers[index]! })) } }
+    return { body: { topics: topics.map(({ topic }, index) => ({ topic, partitions: responses[index]! })) } }
   },
   errorResponse: (request, errorCode) => ({
     topics: request.topics.map(({ topic, partitions }) => ({
@@ -44,13 +44,13 @@ export const offsetForLeaderEpoch = defineApi({
   }),
 })
 
-type PartitionAnswer = MessageInput<typeof OffsetForLeaderEpochResponse>['topics'][number]['partitions'][number]
+type PartitionResponse = MessageInput<typeof OffsetForLeaderEpochResponse>['topics'][number]['partitions'][number]
 
 async function endOffset(
   topic: string,
   asked: OffsetForLeaderEpochRequest['topics'][number]['partitions'][number],
   { services }: RequestContext,
-): Promise<PartitionAnswer> {
+): Promise<PartitionResponse> {
   const { partition, currentLeaderEpoch, leaderEpoch } = asked
   const found = await services.replicas.endOffsetForEpoch(
     { topic, partition },

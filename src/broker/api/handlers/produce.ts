@@ -49,19 +49,19 @@ export const produce = defineApi({
     if (request.transactionalId === null && holdsTransaction(request)) {
       if (acks === 0)
         return { close: 'Produce with acks=0 was rejected: a transactional batch needs a transactional id' }
-      return { body: faultAnswer(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
+      return { body: errorResponse(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
     }
     if (acks !== 0 && acks !== 1 && acks !== -1) {
       return { body: invalidAcks(request, context) }
     }
-    return answer(request, acks, context)
+    return responseOf(request, acks, context)
   },
-  errorResponse: faultAnswer,
+  errorResponse: errorResponse,
 })
 
-type PartitionAnswer = MessageInput<typeof ProduceResponse>['responses'][number]['partitionResponses'][number]
+type PartitionResponse = MessageInput<typeof ProduceResponse>['responses'][number]['partitionResponses'][number]
 
-function answer(
+function responseOf(
   request: ProduceRequest,
   acks: 0 | 1 | -1,
   context: DataContext,
@@ -100,12 +100,12 @@ function replyOf(
   for (let t = 0; t < topics.length; t++) {
     const { name, topicId, partitionData } = topicData[t]!
     const topic = topics[t]!
-    const partitionResponses: PartitionAnswer[] = []
+    const partitionResponses: PartitionResponse[] = []
     for (const { index } of partitionData) {
       const outcome = 'batches' in topic ? outcomes[next++]! : topic
       if (acks !== 0) {
         partitionResponses.push(
-          partitionAnswer('topic' in topic ? topic.topic : name, index, outcome, hints, apiVersion),
+          partitionResponse('topic' in topic ? topic.topic : name, index, outcome, hints, apiVersion),
         )
       } else if (!outcome.ok) return { close: `Produce with acks=0 was rejected: ${outcome.reason}` }
     }
@@ -191,13 +191,13 @@ type Refused = {
   readonly message?: undefined
 }
 
-function partitionAnswer(
+function partitionResponse(
   topic: string,
   index: number,
   outcome: AppendOutcome | Refused,
   hints: LeaderHints,
   apiVersion: number,
-): PartitionAnswer {
+): PartitionResponse {
   if (outcome.ok) {
     const { baseOffset, logAppendTimeMs, logStartOffset } = outcome
     return { index, errorCode: ErrorCode.NONE, baseOffset, logAppendTimeMs, logStartOffset }
@@ -256,11 +256,11 @@ function tellsLogStart(reason: string): boolean {
   return !unseen.has(reason)
 }
 
-function refusedPartition(index: number, errorCode: ErrorCode): PartitionAnswer {
+function refusedPartition(index: number, errorCode: ErrorCode): PartitionResponse {
   return { index, errorCode, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
 }
 
-function faultAnswer(request: ProduceRequest, errorCode: ErrorCode): MessageInput<typeof ProduceResponse> {
+function errorResponse(request: ProduceRequest, errorCode: ErrorCode): MessageInput<typeof ProduceResponse> {
   const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
     name,
     topicId,

@@ -2,7 +2,7 @@ import type { BrokerId } from '../../../foundation/base/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { voterAnswer, voterFault } from '../raft-voters.ts'
+import { voterFault, voterResponse } from '../raft-voters.ts'
 
 /**
  * RemoveRaftVoter, 0.
@@ -22,7 +22,7 @@ export const removeRaftVoter = defineApi({
     if (fault !== undefined) return { body: fault }
     const voter = { id: voterId as BrokerId, directoryId: voterDirectoryId }
     const options = { timeoutMs: services.config.values.requestTimeoutMs }
-    return { body: voterAnswer(await services.coordination.admin.removeVoter(voter, options)) }
+    return { body: voterResponse(await services.coordination.admin.removeVoter(voter, options)) }
   },
   errorResponse: (_request, errorCode) => ({ errorCode, errorMessage: errorMessageOf(errorCode) }),
 })

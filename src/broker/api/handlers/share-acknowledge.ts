@@ -25,10 +25,10 @@ export const shareAcknowledge = defineApi({
     const { share, groupSettings } = context.services
     const checked = checkShareRequest(request, context)
     if (!checked.ok) return { body: { ...resultFieldsOf(checked), responses: [] } }
-    const answered = await share.acknowledge(checked.request)
-    if (!answered.ok) return { body: { ...resultFieldsOf(answered), responses: [] } }
+    const response = await share.acknowledge(checked.request)
+    if (!response.ok) return { body: { ...resultFieldsOf(response), responses: [] } }
     const hints = new LeaderHints(context)
-    const responses = responsesOf(answered.partitions, hints, context, ({ acknowledged }) =>
+    const responses = responsesOf(response.partitions, hints, context, ({ acknowledged }) =>
       resultFieldsOf(acknowledged),
     )
     const acquisitionLockTimeoutMs = groupSettings(checked.request.groupId).shareRecordLockDurationMs

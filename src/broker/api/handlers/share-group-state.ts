@@ -42,7 +42,7 @@ function stateApi(call: StateCall, api: Api): ServedApi {
       const message = shareFeatureFault(context)
       const isEmpty = groupId === '' || topics.some(({ partitions }) => partitions.length === 0)
       const asked = isEmpty ? [] : topics
-      const answers = await groupsInTurns(
+      const responses = await groupsInTurns(
         writeInTurns,
         asked,
         ({ partitions }) => partitions,
@@ -56,7 +56,7 @@ function stateApi(call: StateCall, api: Api): ServedApi {
           return { ...noState, ...result, partition, ...resultFieldsOf(result) }
         },
       )
-      const results = asked.map(({ topicId }, index) => ({ topicId, partitions: answers[index]! }))
+      const results = asked.map(({ topicId }, index) => ({ topicId, partitions: responses[index]! }))
       const shards = asksShards === true ? await share.shardStarts() : null
       return { body: { results, shards } }
     },

@@ -7,7 +7,7 @@ import { errorCodeOf } from '../errors.ts'
  *
  *   3  static members     4  flexible     5  the protocol must be named, is checked, and told
  *
- * Trips clients: the answer waits for the leader's assignment.
+ * Trips clients: the response waits for the leader's assignment.
  */
 export const syncGroup = defineApi({
   api: apis.SyncGroup,

@@ -29,17 +29,18 @@ export const updateFeatures = defineApi({
       const upgradeType = upgradeTypeOf(asked, apiVersion)
       if (upgradeType === undefined) {
         const message = `Unknown upgrade type ${asked.upgradeType}`
-        return { body: answer(request, ErrorCode.INVALID_UPDATE_VERSION, whole(message), apiVersion) }
+        return { body: responseOf(request, ErrorCode.INVALID_UPDATE_VERSION, whole(message), apiVersion) }
       }
       updates.set(asked.feature, { feature: asked.feature, level: asked.maxVersionLevel, upgradeType })
     }
     const options = { timeoutMs: Math.max(0, request.timeoutMs), validateOnly: request.validateOnly }
     const result = await context.services.coordination.admin.updateFeatures([...updates.values()], options)
-    if (result.ok) return { body: answer(request, ErrorCode.NONE, null, apiVersion) }
+    if (result.ok) return { body: responseOf(request, ErrorCode.NONE, null, apiVersion) }
     const message = whole(`${result.feature}: ${result.message}`)
-    return { body: answer(request, errorCodeOf(result.reason), message, apiVersion) }
+    return { body: responseOf(request, errorCodeOf(result.reason), message, apiVersion) }
   },
-  errorResponse: (request, errorCode, apiVersion) => answer(request, errorCode, errorMessageOf(errorCode), apiVersion),
+  errorResponse: (request, errorCode, apiVersion) =>
+    responseOf(request, errorCode, errorMessageOf(errorCode), apiVersion),
 })
 
 type AskedUpdate = UpdateFeaturesRequest['featureUpdates'][number]
@@ -62,7 +63,7 @@ function whole(message: string): string {
   return `The update failed for all features since the following feature had an error: ${message}`
 }
 
-function answer(
+function responseOf(
   { featureUpdates }: UpdateFeaturesRequest,
   errorCode: ErrorCode,
   errorMessage: string | null,

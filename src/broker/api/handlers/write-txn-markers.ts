@@ -34,7 +34,7 @@ export const writeTxnMarkers = defineApi({
       const marker = { ...producerOf(asked), coordinatorEpoch, transactionVersion, result } as const
       return asked.topics.map(({ name, partitionIndexes }) => ({ name, partitionIndexes, marker }))
     })
-    const answers = await groupsInTurns(
+    const responses = await groupsInTurns(
       writeInTurns,
       topics,
       ({ partitionIndexes }) => partitionIndexes,
@@ -47,7 +47,7 @@ export const writeTxnMarkers = defineApi({
     let next = 0
     const markers = request.markers.map(({ producerId, topics }) => ({
       producerId,
-      topics: topics.map(({ name }) => ({ name, partitions: answers[next++]! })),
+      topics: topics.map(({ name }) => ({ name, partitions: responses[next++]! })),
     }))
     return { body: { markers } }
   },

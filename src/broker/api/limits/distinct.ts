@@ -2,7 +2,7 @@ import { nameKeyOf } from '../../../foundation/base/index.ts'
 
 /**
  * Keeps the first element for each key. Otherwise a small request that names a large topic a million times would exhaust
- * memory. Clients index answers by name, so they miss nothing.
+ * memory. Clients index responses by name, so they miss nothing.
  */
 export function distinct<T>(asked: readonly T[], keyOf: (each: T) => string): readonly T[] {
   const byKey = new Map<string, T>()

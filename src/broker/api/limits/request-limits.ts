@@ -1,7 +1,7 @@
 /**
  * Bounds the heap that requests take, whatever their API. `queued.max.request.bytes` bounds only their bytes.
  *
- * A request of 4 MB can name 250,000 partitions. Decoded, and with its answer, each takes some 500 bytes of heap, so two such
+ * A request of 4 MB can name 250,000 partitions. Decoded, and with its response, each takes some 500 bytes of heap, so two such
  * requests at once would end a node with 256 MB. And 96 MB of names can take twice their size as strings. So:
  *
  * - One request has at most `maxElements` elements (see `Reader`), and strings of at most `maxTextBytesOf`.

@@ -1,7 +1,7 @@
 /**
  * Bounds the heap that responses take while they are built, whatever their API.
  *
- * The limits of a request allow some 500 bytes for the answer to each element. But the settings of one group take 10 kB, and a
+ * The limits of a request allow some 500 bytes for the response to each element. But the settings of one group take 10 kB, and a
  * group need not exist. So a request of 3 MB could ask for 2 GB, long before its encoding would meet the limit of a response.
  * A handler that builds its response in several turns therefore reports each part here. `inTurns` does that for most of them.
  */
@@ -58,15 +58,15 @@ const [slotBytes, objectBytes, arrayBytes] = [8, 24, 48]
  * Estimates the heap of a part of a response. Strings and encoded elements count only as references, because they are stored
  * state, constants or a part of the request.
  */
-export function answerBytesOf(value: unknown): number {
+export function responseBytesOf(value: unknown): number {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array || 'encoded' in value) return slotBytes
   let bytes = slotBytes
   if (Array.isArray(value)) {
     bytes += arrayBytes
-    for (const each of value) bytes += answerBytesOf(each)
+    for (const each of value) bytes += responseBytesOf(each)
   } else {
     bytes += objectBytes
-    for (const name in value) bytes += answerBytesOf((value as Record<string, unknown>)[name])
+    for (const name in value) bytes += responseBytesOf((value as Record<string, unknown>)[name])
   }
   return bytes
 }

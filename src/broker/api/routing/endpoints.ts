@@ -38,10 +38,10 @@ export function controllerIdOf(endpoints: readonly NodeEndpoint[], context: Requ
   return controller?.nodeId ?? noLeader
 }
 
-/** Collects the current leaders for an answer that redirects a client (KIP-951). */
+/** Collects the current leaders for a response that redirects a client (KIP-951). */
 export class LeaderHints {
   readonly #context: DataContext
-  /** Undefined in the usual answer, which redirects nobody. */
+  /** Undefined in the usual response, which redirects nobody. */
   #endpoints: Map<BrokerId, NodeEndpoint> | undefined
 
   constructor(context: DataContext) {

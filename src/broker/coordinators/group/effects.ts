@@ -1,10 +1,10 @@
 import {
-  type Answer,
-  answer,
   type News,
   type Now,
   type Outcome,
+  respond,
   type Ticket,
+  type TicketResponse,
   type TimerChange,
 } from '../runtime/index.ts'
 import type { GroupRecord } from './records.ts'
@@ -95,7 +95,7 @@ export type GroupNews = News &
 /** The outcome of one decision, gathered while it is made. */
 export class Effects implements Outcome<GroupRecord, GroupTimer> {
   readonly records: GroupRecord[] = []
-  readonly answers: Answer[] = []
+  readonly responses: TicketResponse[] = []
   readonly timers: TimerChange<GroupTimer>[] = []
   readonly news: GroupNews[] = []
   readonly now: Now
@@ -106,8 +106,8 @@ export class Effects implements Outcome<GroupRecord, GroupTimer> {
     this.now = now
   }
 
-  answer<T>(ticket: Ticket<T>, response: T): this {
-    this.answers.push(answer(ticket, response))
+  respond<T>(ticket: Ticket<T>, response: T): this {
+    this.responses.push(respond(ticket, response))
     return this
   }
 

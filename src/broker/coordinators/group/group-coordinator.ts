@@ -177,7 +177,7 @@ export class GroupCoordinator {
         void this.#runtime.run<void>(
           partition,
           null,
-          (machine, now, ticket) => decide(machine, now).answer(ticket, undefined),
+          (machine, now, ticket) => decide(machine, now).respond(ticket, undefined),
           alwaysMayBeStale,
         ),
     })
@@ -339,7 +339,7 @@ export class GroupCoordinator {
     return this.#runtime.endTransaction(partition, marker)
   }
 
-  /** One answer for each request, in their order. */
+  /** One response for each request, in their order. */
   offsetFetch(
     requests: readonly OffsetFetchRequest[],
     turn: NextTurn = this.#nextTurn,
@@ -355,7 +355,7 @@ export class GroupCoordinator {
     })
   }
 
-  /** One answer for each group, in their order. */
+  /** One response for each group, in their order. */
   describeGroups(groupIds: readonly string[]): Promise<readonly DescribeGroupResponse[]> {
     return this.#inTurns(
       groupIds,
@@ -401,7 +401,7 @@ export class GroupCoordinator {
     return { ok: true, groups, ...(request.asksPartitions && { coverage }) }
   }
 
-  /** One answer for each group, in their order. */
+  /** One response for each group, in their order. */
   deleteGroups(groupIds: readonly string[], turn: NextTurn = this.#nextTurn): Promise<readonly DeleteGroupResponse[]> {
     return this.#inTurns(groupIds, deletionsPerTurn, turn, async (groupId) => ({
       groupId,
@@ -463,14 +463,14 @@ export class GroupCoordinator {
     asked: readonly T[],
     perTurn: number,
     turn: NextTurn,
-    answer: (each: T) => Promise<R>,
+    handle: (each: T) => Promise<R>,
   ): Promise<R[]> {
-    const answers: Promise<R>[] = []
+    const responses: Promise<R>[] = []
     for (const each of asked) {
-      if (answers.length > 0 && answers.length % perTurn === 0) await turn()
-      answers.push(answer(each))
+      if (responses.length > 0 && responses.length % perTurn === 0) await turn()
+      responses.push(handle(each))
     }
-    return await Promise.all(answers)
+    return await Promise.all(responses)
   }
 
   #run<T>(
@@ -514,7 +514,7 @@ function orServerError<Reason extends string>(reason: Reason | 'record-too-large
   return reason === 'record-too-large' ? 'unknown-server-error' : reason
 }
 
-/** For requests that write nothing of their own: their answer waited for a record of the group, which cannot be too large. */
+/** For requests that write nothing of their own: their response waited for a record of the group, which cannot be too large. */
 function orNotAvailable(reason: RuntimeFailure) {
   return reason === 'record-too-large' ? 'coordinator-not-available' : reason
 }

@@ -228,7 +228,7 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
 
   /** DescribeGroups knows only classic groups. Each other type has an API of its own. */
   describe(groupId: string, ticket: Ticket<DescribeGroupResponse>, now: Now): Effects {
-    return new Effects(now).answer(ticket, this.#describe(groupId))
+    return new Effects(now).respond(ticket, this.#describe(groupId))
   }
 
   /** Only a Stable group reports its members' metadata. Members keep their last assignment until they get a new one. */
@@ -253,6 +253,6 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
     for (const { keptId, state, protocolType, type } of topic ? this.#groups.ofTopic(topic) : this.groups) {
       if (isWanted({ state, type })) listed.push({ groupId: keptId, protocolType: protocolType ?? '', state, type })
     }
-    return new Effects(now).answer(ticket, listed)
+    return new Effects(now).respond(ticket, listed)
   }
 }

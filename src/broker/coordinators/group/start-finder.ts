@@ -112,7 +112,7 @@ export class StartFinder {
       (machine, now, ticket) => {
         const effects = new Effects(now)
         questions = decide(machine, effects)
-        return effects.answer(ticket, undefined)
+        return effects.respond(ticket, undefined)
       },
       alwaysMayBeStale,
     )

@@ -5,7 +5,7 @@ import type { GroupTopic } from './context.ts'
 
 /**
  * Requests and answers of the group coordinator: Kafka's fields without its versions. Facts that depend on a request's
- * version are flags. Byte strings of a request are copied before they are kept; those of an answer must not be changed.
+ * version are flags. Byte strings of a request are copied before they are kept; those of a response must not be changed.
  */
 
 export type GroupType = 'classic' | 'consumer' | 'share'
@@ -140,7 +140,7 @@ export interface LeaveGroupRequest {
 export type LeaveGroupResponse =
   | {
       readonly ok: true
-      /** In the order asked; `reason` null for a member that left. Before version 3 the only one's reason is the answer's. */
+      /** In the order asked; `reason` null for a member that left. Before version 3 the only one's reason is the response's. */
       readonly members: readonly (MemberIdentity & {
         readonly reason: 'unknown-member-id' | 'fenced-instance-id' | null
       })[]

@@ -11,14 +11,14 @@
  *     append   its records, as one batch unless they are divisible; refused: `onRefused` puts back what was changed
  *     replay   the same records into the state, so that the next decision sees them
  *     timers   set and cancelled
- *     answer   later: when the high watermark has passed the records
- *     tasks    handed to the host at that time too, even if the answers have timed out
+ *     respond  later: when the high watermark has passed the records
+ *     tasks    handed to the host at that time too, even if the responses have timed out
  *
  * Invariants:
- * - No answer reveals a record that may yet be lost. A decision without records that may have seen uncommitted ones about the
- *   same key is answered after them. (The newest state is read, and the answer waits; no second, committed copy of the
+ * - No response reveals a record that may yet be lost. A decision without records that may have seen uncommitted ones about the
+ *   same key is answered after them. (The newest state is read, and the response waits; no second, committed copy of the
  *   state is kept. Kafka keeps one, and its reads don't wait.)
- * - No answer comes from a replaced leader. Committed records prove the leadership, and any other answer waits for the store's
+ * - No response comes from a replaced leader. Committed records prove the leadership, and any other response waits for the store's
  *   proof. A caller must ask for an exception, with a rule of `staleness.ts`.
  * - State never diverges from the log: a write that fails after its append drops the state and loads it anew. A write
  *   that only takes long is answered 'coordinator-not-available' and stays, as its records are still in the log.
@@ -47,15 +47,15 @@ export { CoordinatorRuntime } from './runtime.ts'
 export type { Leadership, RuntimeFailure, RuntimeResult } from './shard.ts'
 export { alwaysMayBeStale, heartbeatMayBeStale, type MayBeStale } from './staleness.ts'
 export {
-  type Answer,
-  answer,
   type News,
   type Now,
   type Outcome,
   type ProducerRef,
   type RecordCodec,
+  respond,
   type StateMachine,
   type Ticket,
+  type TicketResponse,
   type TimerChange,
   type TransactionalState,
   tombstoneBatchBytes,

@@ -84,7 +84,7 @@ async function replayUpTo<M extends StateMachine<R, E, K>, R, E, K>(
   const loaded = { records: 0, bytes: 0 }
   let position = bounds.startOffset
   while (position < bounds.logEndOffset && shard.phase === 'loading') {
-    // Taken before the read: an empty answer then means that nothing is left below this offset (compaction leaves gaps).
+    // Taken before the read: an empty response then means that nothing is left below this offset (compaction leaves gaps).
     const committed = store.bounds(partition, leaderEpoch)
     if (committed === undefined) return 'not-leader'
     const chunks = await store.read(partition, leaderEpoch, position, readBytes)

@@ -6,12 +6,12 @@
  * are appended, before the followers have them. Waiting for each commit before the next decision would be simpler, but all
  * groups of a partition would then share one write for each round of replication.
  *
- * The price is that the state may hold records that are lost later. So answers wait:
+ * The price is that the state may hold records that are lost later. So responses wait:
  *
  * - Say that a consumer commits offset 500. The response waits until the record is committed.
  * - An OffsetFetch for that group arrives meanwhile, and sees 500. Its response waits for the same record. A read for another
  *   group does not wait for it.
- * - An answer without a write of its own also needs a proof that this broker still leads (`leadership-proofs.ts`), unless the
+ * - A response without a write of its own also needs a proof that this broker still leads (`leadership-proofs.ts`), unless the
  *   caller says that it `mayBeStale`.
  *
  * If the log refuses an append at once, its records are never applied, and the machine undoes what else it has changed. If an
@@ -54,12 +54,12 @@ import {
 } from './shard.ts'
 import type { MayBeStale } from './staleness.ts'
 import {
-  answer,
   type News,
   type Now,
   type Outcome,
   type ProducerRef,
   type RecordCodec,
+  respond,
   type StateMachine,
   type Ticket,
   type TimerChange,
@@ -170,10 +170,10 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
   }
 
   /**
-   * Runs a decision on the partition's machine. Resolves with the ticket's answer once all records that it may reveal are
+   * Runs a decision on the partition's machine. Resolves with the ticket's response once all records that it may reveal are
    * committed. `key` is the group or transactional id concerned; null means all keys. A decision without records is a read:
    * it sees the newest state, and is answered no earlier than the writes about its key that it may have seen. Unless its
-   * answer `mayBeStale`, a read also waits for a proof of leadership, and is answered 'not-coordinator' without one.
+   * response `mayBeStale`, a read also waits for a proof of leadership, and is answered 'not-coordinator' without one.
    *
    * The machine may keep the ticket and answer with a later outcome; there is no timeout then.
    */
@@ -225,7 +225,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     if (shard?.isActive !== true) return Promise.resolve(unavailable(shard))
     const { producerId, result, transactionVersion } = marker
     return this.#withTicket<void>(shard, (ticket) => {
-      const outcome = { answers: [answer(ticket, undefined)] }
+      const outcome = { responses: [respond(ticket, undefined)] }
       const batch = buildMarkerBatch(marker, this.#ruleTime.clock.now())
       const appended = this.#options.store.append(shard.partition, shard.leaderEpoch, batch, transactionVersion)
       if (!appended.ok) {
@@ -285,14 +285,14 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     this.#changeTimers(shard, outcome.timers)
     // Every change of a state without a record comes with a timer or with news; a read has neither.
     if (isChange(outcome)) this.#options.onChange?.()
-    const { answers = [], tasks = [] } = outcome
-    if (answers.length === 0 && tasks.length === 0) return
+    const { responses = [], tasks = [] } = outcome
+    if (responses.length === 0 && tasks.length === 0) return
     const seen = key === null ? shard.lastWrite : shard.lastWriteOf.get(key)
     if (seen === undefined) {
       this.#deliver(shard, outcome)
       return
     }
-    seen.answers.push(...answers)
+    seen.responses.push(...responses)
     seen.tasks = seen.tasks.concat(tasks)
     seen.deadline ??= this.#writeDeadline(shard, seen)
   }
@@ -335,19 +335,19 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
   #awaitCommit(
     shard: Shard<M, R, E, K>,
     keys: ReadonlySet<string>,
-    { answers = [], tasks = [] }: Outcome<R, E, K>,
+    { responses = [], tasks = [] }: Outcome<R, E, K>,
     committed: Promise<'committed' | StoreFailure>,
   ): void {
-    const write: PendingWrite<K> = { keys, answers: [...answers], tasks, deadline: undefined }
+    const write: PendingWrite<K> = { keys, responses: [...responses], tasks, deadline: undefined }
     write.deadline = this.#writeDeadline(shard, write)
     shard.addPending(write)
     this.#options.onChange?.()
     void committed.then((end) => this.#onWriteEnd(shard, write, end))
   }
 
-  #deliver(shard: Shard<M, R, E, K>, { answers = [], tasks = [] }: Outcome<R, E, K>): void {
+  #deliver(shard: Shard<M, R, E, K>, { responses = [], tasks = [] }: Outcome<R, E, K>): void {
     for (const task of tasks) this.#options.onTask?.(task, shard)
-    for (const { ticket, response } of answers) shard.settle(ticket, { ok: true, value: response })
+    for (const { ticket, response } of responses) shard.settle(ticket, { ok: true, value: response })
   }
 
   /** Returns the records of each batch. Returns undefined as soon as they cannot fit, since a client may have sent 100,000. */
@@ -381,7 +381,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     const { partition } = shard.partition
     this.#options.logger.warn({ partition, leaderEpoch: shard.leaderEpoch, reason: end }, 'coordinator write lost')
     const failed: Settlement = { ok: false, reason: failureOf(end) }
-    for (const { ticket } of write.answers) shard.settle(ticket, failed)
+    for (const { ticket } of write.responses) shard.settle(ticket, failed)
     this.#close(partition)
     this.#load(partition, shard.leaderEpoch, firstReloadMs)
   }
@@ -394,7 +394,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     reason: StoreFailure | ProducerRefusal,
   ): void {
     const failed: Settlement = { ok: false, reason: failureOf(reason) }
-    for (const { ticket } of outcome.answers ?? []) shard.settle(ticket, failed)
+    for (const { ticket } of outcome.responses ?? []) shard.settle(ticket, failed)
     this.#changeTimers(shard, outcome.timers)
     if (reason === 'not-leader') {
       this.#giveUp(shard)
@@ -410,9 +410,9 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
   #writeDeadline(shard: Shard<M, R, E, K>, write: PendingWrite<K>): Timer {
     return this.#options.timers.set(this.#options.writeTimeoutMs, () => {
       write.deadline = undefined
-      const { answers } = write
-      write.answers = []
-      for (const { ticket } of answers) shard.settle(ticket, { ok: false, reason: 'coordinator-not-available' })
+      const { responses } = write
+      write.responses = []
+      for (const { ticket } of responses) shard.settle(ticket, { ok: false, reason: 'coordinator-not-available' })
     })
   }
 

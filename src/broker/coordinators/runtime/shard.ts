@@ -1,7 +1,7 @@
 import type { LeaderEpoch, ProducerId, TopicPartition } from '../../../foundation/base/index.ts'
 import type { HeapAccount, HeapBudget, HeapKind, Timer } from '../../../foundation/platform/index.ts'
 import type { ProducerRefusal } from './ports.ts'
-import type { Answer, StateMachine } from './state-machine.ts'
+import type { StateMachine, TicketResponse } from './state-machine.ts'
 
 /** Failures of the runtime itself. All but the last are retriable. */
 export type RuntimeFailure =
@@ -25,7 +25,7 @@ interface MarkerWatch {
   sawMarker: boolean
 }
 
-/** A request that waits for its answer. */
+/** A request that waits for its response. */
 export interface Waiter {
   /** The decision that answers it has appended records. */
   hasWritten: boolean
@@ -35,9 +35,9 @@ export interface Waiter {
 /** An append that the high watermark has not passed yet. */
 export interface PendingWrite<K> {
   readonly keys: ReadonlySet<string>
-  /** Given when it is committed: its own answers, then those of requests that saw its records. */
-  answers: Answer[]
-  /** Unlike answers, tasks outlive the deadline. */
+  /** Given when it is committed: its own responses, then those of requests that saw its records. */
+  responses: TicketResponse[]
+  /** Unlike responses, tasks outlive the deadline. */
   tasks: readonly K[]
   deadline: Timer | undefined
 }
@@ -109,7 +109,7 @@ export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadersh
   }
 
   addPending(write: PendingWrite<K>): void {
-    for (const { ticket } of write.answers) {
+    for (const { ticket } of write.responses) {
       const waiter = this.#waiting.get(ticket)
       if (waiter !== undefined) waiter.hasWritten = true
     }

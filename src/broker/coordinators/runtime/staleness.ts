@@ -1,5 +1,5 @@
 /**
- * Says whether an answer may come from a coordinator that has been replaced. Without such a rule, an answer that wrote
+ * Says whether a response may come from a coordinator that has been replaced. Without such a rule, a response that wrote
  * nothing waits for a proof of leadership. `isCutOff`: the broker knows that it is cut off from the cluster.
  */
 export type MayBeStale<T> = (value: T, isCutOff: boolean) => boolean

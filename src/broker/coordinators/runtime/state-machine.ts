@@ -11,7 +11,7 @@ export interface StateMachine<R, E, K = never> {
    * decision may have applied the change in advance.
    */
   replay(record: R): void
-  /** The group or transactional id of a record. An answer about it is held back until the record is committed. */
+  /** The group or transactional id of a record. A response about it is held back until the record is committed. */
   keyOf(record: R): string
   /** Called after the replay, before the first request. */
   onLoaded(now: Now): Outcome<R, E, K>
@@ -66,15 +66,15 @@ export interface Outcome<R, E, K = never> {
   /** True if `records` may be split into several batches when one is too small. A failover may keep only the first ones. */
   readonly isDivisible?: boolean
   /** Given once `records`, and all that was written before about the same key, is committed. */
-  readonly answers?: readonly Answer[]
-  /** Handed to the host just before `answers`. Tasks are not stored: `onLoaded` must return the unfinished ones again. */
+  readonly responses?: readonly TicketResponse[]
+  /** Handed to the host just before `responses`. Tasks are not stored: `onLoaded` must return the unfinished ones again. */
   readonly tasks?: readonly K[]
   /** Applied in order, also when the append is refused. */
   readonly timers?: readonly TimerChange<E>[]
   /** For the log and the metrics: what the decision began or ended. */
   readonly news?: readonly News[]
   /**
-   * The append was refused and `answers` were answered with a failure: puts back what the decision had changed in advance.
+   * The append was refused and `responses` were answered with a failure: puts back what the decision had changed in advance.
    * Its outcome has no records. Left out when the decision changed nothing.
    */
   readonly onRefused?: (reason: StoreFailure | ProducerRefusal, now: Now) => Outcome<R, E, K>
@@ -92,15 +92,15 @@ export type TimerChange<E> =
   | { readonly key: string; readonly delayMs?: undefined }
 
 /** Stands for one caller who waits for a T. Numbers are never reused. */
-export type Ticket<T> = number & { readonly __answer?: (response: T) => void }
+export type Ticket<T> = number & { readonly __response?: (response: T) => void }
 
-export interface Answer {
+export interface TicketResponse {
   readonly ticket: Ticket<unknown>
   readonly response: unknown
 }
 
-/** The one way to make an `Answer`: the response is what the ticket's holder waits for. */
-export function answer<T>(ticket: Ticket<T>, response: T): Answer {
+/** The one way to make a `TicketResponse`: the response is what the ticket's holder waits for. */
+export function respond<T>(ticket: Ticket<T>, response: T): TicketResponse {
   return { ticket: ticket as number, response }
 }
 

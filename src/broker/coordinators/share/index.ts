@@ -36,6 +36,6 @@
 export type { SurveyBudget } from './job-survey.ts'
 export type { ShareOptions } from './options.ts'
 export type { ShareStateResult } from './ports.ts'
-export type { AcknowledgeRequest, PartitionAnswer } from './requests.ts'
+export type { AcknowledgeRequest, PartitionResponse } from './requests.ts'
 export { ShareService } from './share-service.ts'
 export { type StateCall, stateApis } from './state-calls.ts'

@@ -3,7 +3,7 @@ import type { LeaderEpoch, Uuid } from '../../../foundation/base/index.ts'
 import { partitionFor, shareStateTopic } from '../../../foundation/config/index.ts'
 import { Pacer } from '../../../foundation/platform/index.ts'
 import type { ErrorName } from '../../../foundation/protocol/index.ts'
-import { alwaysMayBeStale, answer, CoordinatorRuntime, type RuntimeFailure } from '../runtime/index.ts'
+import { alwaysMayBeStale, CoordinatorRuntime, type RuntimeFailure, respond } from '../runtime/index.ts'
 import type { ShareOptions } from './options.ts'
 import type { PartitionStart, ShardStarts, SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf, type ShareRecord, shareRecordCodec } from './records.ts'
@@ -66,7 +66,7 @@ export class ShareCoordinator {
       name,
       (machine, now, ticket) => {
         const { result, records } = machine.decide(call, key, input, now)
-        return { records, answers: [answer(ticket, result)] }
+        return { records, responses: [respond(ticket, result)] }
       },
       // Summaries are shown. A leader that keeps its state because of an old one is fenced at its next write.
       () => call === 'summary',
@@ -80,7 +80,7 @@ export class ShareCoordinator {
     const reading = [...this.#runtime.partitions].map(async (shard) => {
       if (pacer.isSpent) await pacer.nextTurn()
       const read = await this.#runtime.run<PartitionStart[]>(shard, null, (machine, _now, ticket) => ({
-        answers: [answer(ticket, machine.starts())],
+        responses: [respond(ticket, machine.starts())],
       }))
       return read.ok ? [{ shard, starts: read.value }] : []
     })
@@ -92,7 +92,7 @@ export class ShareCoordinator {
     const read = await this.#runtime.run<string[]>(
       shard,
       null,
-      (machine, _now, ticket) => ({ answers: [answer(ticket, machine.deletedGroupsOf(topicId))] }),
+      (machine, _now, ticket) => ({ responses: [respond(ticket, machine.deletedGroupsOf(topicId))] }),
       alwaysMayBeStale,
     )
     return read.ok ? read.value : undefined
@@ -124,7 +124,7 @@ export class ShareCoordinator {
         null,
         (machine, _now, ticket) => {
           const records = machine.tombstones(isKept)
-          return { records, answers: [answer(ticket, records.length)] }
+          return { records, responses: [respond(ticket, records.length)] }
         },
         alwaysMayBeStale,
       )

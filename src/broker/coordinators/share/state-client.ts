@@ -137,9 +137,9 @@ export class StateClient {
   }
 }
 
-function resultOf(answered: RemoteResults['results'][number]['partitions'][number] | undefined): ShareStateResult {
-  if (answered === undefined) return unavailable
-  const { errorCode, errorMessage } = answered
-  if (errorCode === ErrorCode.NONE) return { ...answered, ok: true }
+function resultOf(response: RemoteResults['results'][number]['partitions'][number] | undefined): ShareStateResult {
+  if (response === undefined) return unavailable
+  const { errorCode, errorMessage } = response
+  if (errorCode === ErrorCode.NONE) return { ...response, ok: true }
   return refused(errorName(errorCode) as ErrorName, errorMessage ?? undefined)
 }

@@ -12,13 +12,13 @@ import { isStorable } from '../../../foundation/protocol/index.ts'
 import type { Logger, Metrics } from '../../../foundation/telemetry/index.ts'
 import {
   alwaysMayBeStale,
-  answer,
   CoordinatorRuntime,
   type Leadership,
   type MayBeStale,
   type PartitionStore,
   type ProducerRef,
   type RuntimeFailure,
+  respond,
 } from '../runtime/index.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import { TransactionProbe } from './probe.ts'
@@ -140,7 +140,7 @@ export class TransactionCoordinator {
   }
 
   /**
-   * The result is final once Prepare is committed. The answer also waits briefly for the markers, so that a client normally
+   * The result is final once Prepare is committed. The response also waits briefly for the markers, so that a client normally
    * reads its own commit. Its next transaction would have to wait for them anyway.
    */
   async end(request: EndRequest): Promise<Result<ProducerRef>> {
@@ -174,7 +174,7 @@ export class TransactionCoordinator {
         partition,
         null,
         (machine, _now, ticket) => ({
-          answers: [answer(ticket, read(machine))],
+          responses: [respond(ticket, read(machine))],
         }),
         alwaysMayBeStale,
       )

@@ -20,10 +20,10 @@
  */
 import { assert, type ProducerId } from '../../../foundation/base/index.ts'
 import {
-  answer,
   type Now,
   type Outcome,
   type ProducerRef,
+  respond,
   type StateMachine,
   type Ticket,
   type TimerChange,
@@ -317,7 +317,7 @@ function grant(
 ): Effects {
   let granted = wanted
   if (granted === undefined || granted.producerEpoch > lastClientEpoch) {
-    if (call.unusedId === undefined) return { answers: [answer(call.ticket, 'needs-producer-id')] }
+    if (call.unusedId === undefined) return { responses: [respond(call.ticket, 'needs-producer-id')] }
     granted = firstEpochOf(call.unusedId)
   }
   return { ...write(granted), ...accept(call, granted) }
@@ -345,9 +345,9 @@ function isSame(a: ProducerRef | undefined, b: ProducerRef | undefined): boolean
 }
 
 function accept<T>({ ticket }: Call<T>, value: T): Effects {
-  return { answers: [answer(ticket, { ok: true, value })] }
+  return { responses: [respond(ticket, { ok: true, value })] }
 }
 
 function refuse<T>({ ticket }: Call<T>, reason: TransactionRefusal): Effects {
-  return { answers: [answer(ticket, { ok: false, reason })] }
+  return { responses: [respond(ticket, { ok: false, reason })] }
 }

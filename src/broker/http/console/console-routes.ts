@@ -65,7 +65,7 @@ export class ConsoleRoutes {
     this.#reads = new RepeatedLines(clock, { windowMs: 60_000, maxLines: 10_000 })
   }
 
-  async answer(request: RouteRequest): Promise<Reply> {
+  async respond(request: RouteRequest): Promise<Reply> {
     try {
       return await (request.path.startsWith('/api/') ? this.#call(request) : pageFile(request))
     } catch (error) {

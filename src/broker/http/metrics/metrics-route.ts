@@ -42,8 +42,8 @@ const maxHeldScrapes = 4
 export class MetricsRoute {
   readonly #platform: Platform
   readonly #scraper: Scraper
-  /** The unfinished answers, oldest first. */
-  readonly #answers = new Map<number, { readonly scrape: Scrape; readonly chunks: Iterator<string, void> }>()
+  /** The unfinished responses, oldest first. */
+  readonly #responses = new Map<number, { readonly scrape: Scrape; readonly chunks: Iterator<string, void> }>()
   #lastId = 0
   #turn: Promise<void> = Promise.resolve()
   #collecting: Promise<Scrape> | undefined
@@ -53,7 +53,7 @@ export class MetricsRoute {
     this.#scraper = new Scraper(node, platform)
   }
 
-  async answer({ signal }: Pick<RouteRequest, 'signal'>): Promise<Reply> {
+  async respond({ signal }: Pick<RouteRequest, 'signal'>): Promise<Reply> {
     this.#collecting ??= this.#scraper.collect().finally(() => {
       this.#collecting = undefined
     })
@@ -61,8 +61,8 @@ export class MetricsRoute {
     signal.throwIfAborted()
     const id = ++this.#lastId
     const shown = scrape.node.config.values.httpHideNames ? metricsWithoutNames : metrics
-    this.#answers.set(id, { scrape, chunks: render(shown, scrape) })
-    signal.addEventListener('abort', () => this.#answers.delete(id))
+    this.#responses.set(id, { scrape, chunks: render(shown, scrape) })
+    signal.addEventListener('abort', () => this.#responses.delete(id))
     this.#maybeDropOldest()
     return { status: 200, contentType, body: this.#stream(id) }
   }
@@ -72,12 +72,12 @@ export class MetricsRoute {
   }
 
   #maybeDropOldest(): void {
-    const held = [...new Set(Array.from(this.#answers.values(), ({ scrape }) => scrape))]
+    const held = [...new Set(Array.from(this.#responses.values(), ({ scrape }) => scrape))]
     if (held.length <= maxHeldScrapes) return
-    for (const [id, { scrape }] of this.#answers) if (scrape === held[0]) this.#answers.delete(id)
+    for (const [id, { scrape }] of this.#responses) if (scrape === held[0]) this.#responses.delete(id)
   }
 
-  /** Looks the answer up for each chunk, so that a stalled stream does not keep a dropped scrape in memory. */
+  /** Looks the response up for each chunk, so that a stalled stream does not keep a dropped scrape in memory. */
   async *#stream(id: number): AsyncGenerator<string> {
     for (;;) {
       // All clients together get one chunk in each turn of the event loop.
@@ -87,13 +87,13 @@ export class MetricsRoute {
       if (next.done) break
       yield next.value
     }
-    this.#answers.delete(id)
+    this.#responses.delete(id)
   }
 
   #nextChunk(id: number): IteratorResult<string, void> {
-    const answer = this.#answers.get(id)
+    const response = this.#responses.get(id)
     // A normal end would pass half of the series off as all of them.
-    if (answer === undefined) throw new DroppedReply()
-    return answer.chunks.next()
+    if (response === undefined) throw new DroppedReply()
+    return response.chunks.next()
   }
 }

@@ -83,8 +83,8 @@ export async function askPeersToReach(peers: Peers): Promise<boolean | undefined
       async (client) => (await client.request(apis.DescribeCluster, 0, request)).reach,
     )
   })
-  const answers = await Promise.all(asks)
-  return answers.includes(1) || (answers.includes(0) ? false : undefined)
+  const responses = await Promise.all(asks)
+  return responses.includes(1) || (responses.includes(0) ? false : undefined)
 }
 
 /** True if that broker, and no other, responds at its inter-broker address. */

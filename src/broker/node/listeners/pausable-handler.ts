@@ -1,5 +1,5 @@
 import { Deque } from '../../../foundation/base/index.ts'
-import type { Answer, ConnectionFacts, Conversation, RequestHandler } from '../../../foundation/network/index.ts'
+import type { ConnectionFacts, Conversation, RequestHandler, RequestResult } from '../../../foundation/network/index.ts'
 
 /** Holds requests while it is paused, which it is at first. They reach `handler` in the order of their arrival. */
 export class PausableHandler implements RequestHandler {
@@ -38,7 +38,7 @@ export class PausableHandler implements RequestHandler {
   open(connection: ConnectionFacts): Conversation {
     const conversation = this.#handler.open(connection)
     const handleLater = (frame: Buffer) =>
-      new Promise<Answer>((resolve) =>
+      new Promise<RequestResult>((resolve) =>
         this.#held.pushBack(() => resolve((async () => await conversation.handle(frame))())),
       )
     return {

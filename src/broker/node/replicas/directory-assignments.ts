@@ -110,7 +110,7 @@ export class DirectoryAssignments {
         for (const [i, [key, assignment]] of news.entries()) {
           if (this.#placed.get(key) === assignment) this.#due.delete(key)
           this.#uncertain.delete(key)
-          // An older request may have been applied after this one, before the answer arrived.
+          // An older request may have been applied after this one, before the response arrived.
           if (result.results[i]?.ok) this.#lookAt(key)
         }
       } else {

@@ -4,7 +4,7 @@ import type { ParsedConfig } from '../../../foundation/config/index.ts'
 
 /** Throws `CoordinationError` if a node without the broker role still has replicas, which nobody would serve. */
 export async function checkNoReplicas({ nodeId, logDirs }: ParsedConfig, coordination: Coordination): Promise<void> {
-  // Any answer of the controller waits until this node's metadata is up to date.
+  // Any response of the controller waits until this node's metadata is up to date.
   await coordination.admin.listPartitionReassignments([], { timeoutMs: maxTimerMs })
   const [topic] = coordination.image.topics.onBroker(nodeId)
   if (topic === undefined) return

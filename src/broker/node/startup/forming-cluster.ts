@@ -23,7 +23,7 @@ export function awaitingBrokers(
   return {
     ...admin,
     async createTopics(requests, options) {
-      // The other half of the time is left for the answer, which names the missing nodes.
+      // The other half of the time is left for the response, which names the missing nodes.
       const endMs = clock.monotonic() + options.timeoutMs / 2
       let results = await admin.createTopics(requests, options)
       while (results.some(isTooEarly) && clock.monotonic() + retryMs < endMs) {

@@ -237,13 +237,13 @@ export class DataThreads implements NodeThreads {
   }
 
   readonly lookUpJobs: NodeThreads['lookUpJobs'] = async (...input) => {
-    const answers = await Promise.all(this.#others.map((other) => other.call('lookUpJobs', ...input)))
-    return answers.find((answer) => answer !== undefined)
+    const responses = await Promise.all(this.#others.map((other) => other.call('lookUpJobs', ...input)))
+    return responses.find((response) => response !== undefined)
   }
 
   readonly changeJobs: NodeThreads['changeJobs'] = async (...input) => {
-    const answers = await Promise.all(this.#others.map((other) => other.call('changeJobs', ...input)))
-    return answers.find((answer) => answer !== undefined)
+    const responses = await Promise.all(this.#others.map((other) => other.call('changeJobs', ...input)))
+    return responses.find((response) => response !== undefined)
   }
 
   async whenOpened(): Promise<void> {

@@ -3,15 +3,15 @@
 import { receivedError, sentError } from '../../../control-plane/coordination/index.ts'
 import { asBuffer, copyChunks, ownCopy, type Remote } from '../../../foundation/base/index.ts'
 import {
-  type Answer,
   type ConnectionFacts,
   type LoopClient,
   type LoopScheduler,
+  type RequestResult,
   requestKindOf,
 } from '../../../foundation/network/index.ts'
 import type { Clock } from '../../../foundation/platform/index.ts'
 import type { Forward, Forwarding } from '../../api/index.ts'
-import type { FirstThreadCalls, SentAnswer, SentFacts } from './thread-calls.ts'
+import type { FirstThreadCalls, SentFacts, SentResult } from './thread-calls.ts'
 
 type ForwardCalls = Pick<FirstThreadCalls, 'forward' | 'endForwarding'>
 
@@ -29,7 +29,7 @@ export function forwardingTo(first: Remote<ForwardCalls>, clock: Clock): Forward
       // The response counts against this thread's memory when it is here. Until then the loan only sizes it.
       const loan = connection.lendResponseBytes(Number.MAX_SAFE_INTEGER)
       loan.giveBack()
-      const answer = first.call('forward', id, facts, ownCopy(frame), client, loan.bytes)
+      const response = first.call('forward', id, facts, ownCopy(frame), client, loan.bytes)
       const end = (): void => {
         isKnown = false
         first.tell('endForwarding', id, String(signal.reason))
@@ -40,7 +40,7 @@ export function forwardingTo(first: Remote<ForwardCalls>, clock: Clock): Forward
         isKnown = true
         signal.addEventListener('abort', end, { once: true })
       }
-      return receivedAnswer(await answer)
+      return receivedResult(await response)
     }
   }
 }
@@ -95,7 +95,7 @@ export function forwardCalls(
       await forwarded.turn
       forwarded.loop.kind = kind
       forwarded.loanBytes = loanBytes
-      return sentAnswer(await forwarded.forward(asBuffer(frame), client))
+      return sentResult(await forwarded.forward(asBuffer(frame), client))
     },
     endForwarding(id, reason) {
       connections.get(id)?.aborter.abort(reason)
@@ -105,16 +105,17 @@ export function forwardCalls(
   }
 }
 
-function sentAnswer(answer: Answer): SentAnswer {
-  if (answer === 'none') return answer
-  if ('close' in answer) return { ...answer, fault: answer.fault === undefined ? undefined : sentError(answer.fault) }
-  const bytes = Buffer.allocUnsafeSlow(answer.chunks.reduce((sum, { length }) => sum + length, 0))
-  copyChunks(answer.chunks.map(asBuffer), bytes, 0)
-  answer.release?.()
-  return { bytes, muteMs: answer.muteMs }
+function sentResult(response: RequestResult): SentResult {
+  if (response === 'none') return response
+  if ('close' in response)
+    return { ...response, fault: response.fault === undefined ? undefined : sentError(response.fault) }
+  const bytes = Buffer.allocUnsafeSlow(response.chunks.reduce((sum, { length }) => sum + length, 0))
+  copyChunks(response.chunks.map(asBuffer), bytes, 0)
+  response.release?.()
+  return { bytes, muteMs: response.muteMs }
 }
 
-function receivedAnswer(sent: SentAnswer): Answer {
+function receivedResult(sent: SentResult): RequestResult {
   if (sent === 'none') return sent
   if ('close' in sent) return { ...sent, fault: sent.fault && receivedError(sent.fault) }
   const { bytes, muteMs } = sent

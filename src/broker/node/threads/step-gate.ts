@@ -1,5 +1,5 @@
 import { Deque } from '../../../foundation/base/index.ts'
-import type { Answer, RequestHandler } from '../../../foundation/network/index.ts'
+import type { RequestHandler, RequestResult } from '../../../foundation/network/index.ts'
 
 /**
  * Holds a data thread's work until the thread has every step that the first thread has published. A step is a change of the
@@ -41,7 +41,9 @@ export class StepGate {
       open: (connection) => {
         const conversation = handler.open(connection)
         const handleLater = (frame: Buffer) =>
-          new Promise<Answer>((resolve) => this.admit(() => resolve((async () => await conversation.handle(frame))())))
+          new Promise<RequestResult>((resolve) =>
+            this.admit(() => resolve((async () => await conversation.handle(frame))())),
+          )
         return {
           handle: (frame) => (this.#isOpen ? conversation.handle(frame) : handleLater(frame)),
           maxRequestBytes: () => conversation.maxRequestBytes?.(),

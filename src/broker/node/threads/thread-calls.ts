@@ -3,7 +3,7 @@
 import type { ClockComparison, SentError, SentLogLine } from '../../../control-plane/coordination/index.ts'
 import type { BrokerEpoch, Uuid } from '../../../foundation/base/index.ts'
 import type { AppendRules, SentConfig } from '../../../foundation/config/index.ts'
-import type { CloseAnswer, ConnectionFacts, Entrance } from '../../../foundation/network/index.ts'
+import type { CloseResult, ConnectionFacts, Entrance } from '../../../foundation/network/index.ts'
 import type { MemoryLimits, TopClient } from '../../../foundation/platform/index.ts'
 import type { MetricValues } from '../../../foundation/telemetry/index.ts'
 import type {
@@ -94,7 +94,7 @@ export interface FirstThreadCalls
     frame: Uint8Array,
     client: ForwardedClient,
     loanBytes: number,
-  ): Promise<SentAnswer>
+  ): Promise<SentResult>
   /** The connection's signal was aborted. No request follows. */
   endForwarding(connectionId: number, reason: string): void
   /** The socket that came with this id has closed. */
@@ -156,7 +156,7 @@ export type SentFacts = Pick<
   readonly ageMs: number
 }
 
-export type SentAnswer =
+export type SentResult =
   | 'none'
   | { readonly bytes: Uint8Array; readonly muteMs: number | undefined }
-  | (Omit<CloseAnswer, 'fault'> & { readonly fault: SentError | undefined })
+  | (Omit<CloseResult, 'fault'> & { readonly fault: SentError | undefined })

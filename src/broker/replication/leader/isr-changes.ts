@@ -1,7 +1,7 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, Uuid } from '../../../foundation/base/index.ts'
 import type { Timer, Timers } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
-import type { IsrAnswer } from './in-sync-replicas.ts'
+import type { IsrResult } from './in-sync-replicas.ts'
 
 /** One partition's ISR change, as sent to the controller. */
 export interface IsrChangeRequest {
@@ -17,7 +17,7 @@ export interface IsrChangeRequest {
  * Sends all `changes` to the active controller in one request. Rejects if their outcome is unknown. 'retry' means that
  * nothing was decided.
  */
-export type AskForIsrs = (changes: readonly IsrChangeRequest[]) => Promise<readonly (IsrAnswer | 'retry')[]>
+export type AskForIsrs = (changes: readonly IsrChangeRequest[]) => Promise<readonly (IsrResult | 'retry')[]>
 
 /** Changes in one request. */
 const maxChangesPerRequest = 10_000
@@ -27,7 +27,7 @@ const maxLoggedChanges = 10
 
 interface PendingChange {
   readonly request: IsrChangeRequest
-  readonly onAnswer: (answer: IsrAnswer) => void
+  readonly onResponse: (result: IsrResult) => void
   readonly name: string
   isLogged: boolean
 }
@@ -53,8 +53,8 @@ export class IsrChanges {
   }
 
   /** Replaces an earlier request for the same partition: only the latest change can still be made. `name` is for the log. */
-  request(request: IsrChangeRequest, onAnswer: (answer: IsrAnswer) => void, name: string): void {
-    this.#pending.set(`${request.topicId}-${request.partition}`, { request, onAnswer, name, isLogged: false })
+  request(request: IsrChangeRequest, onResponse: (result: IsrResult) => void, name: string): void {
+    this.#pending.set(`${request.topicId}-${request.partition}`, { request, onResponse, name, isLogged: false })
     this.#schedule(0)
   }
 
@@ -87,11 +87,11 @@ export class IsrChanges {
     this.#logRequest(asked.map(([, change]) => change))
     let delayMs = 0
     try {
-      const answers = await this.#ask(asked.map(([, { request }]) => request))
+      const results = await this.#ask(asked.map(([, { request }]) => request))
       for (const [i, [key, change]] of asked.entries()) {
-        const answer = answers[i]!
-        if (answer === 'retry') delayMs = retryMs
-        else this.#settle(key, change, answer)
+        const result = results[i]!
+        if (result === 'retry') delayMs = retryMs
+        else this.#settle(key, change, result)
       }
     } catch (error) {
       this.#logger.warn({ error, partitions: asked.length }, 'AlterPartition failed, retrying')
@@ -113,8 +113,8 @@ export class IsrChanges {
     this.#logger.info({ partitions: fresh.length, isrs }, 'isr changes requested')
   }
 
-  #settle(key: string, change: PendingChange, answer: IsrAnswer): void {
+  #settle(key: string, change: PendingChange, result: IsrResult): void {
     if (this.#pending.get(key) === change) this.#pending.delete(key)
-    if (!this.#isStopped) change.onAnswer(answer)
+    if (!this.#isStopped) change.onResponse(result)
   }
 }

@@ -3,7 +3,7 @@
  *
  * Coordinators answer many requests from memory. Say that broker 1 coordinates a group, and is cut off from the cluster. Broker
  * 2 takes over, and stores offset 500. Broker 1 has not heard of that, and would tell a consumer "your offset is 400". The
- * consumer would then handle 100 records again. Writing a record for each such answer would expose the old leader, because the
+ * consumer would then handle 100 records again. Writing a record for each such response would expose the old leader, because the
  * write could not commit. But that would cost a sync on every replica, and would stop all reads while the ISR is too small.
  *
  * There are two cheaper proofs. Both are asked for after the client's request has arrived, and requests that arrive together

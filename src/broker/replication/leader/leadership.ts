@@ -13,7 +13,7 @@ import { effectiveMinIsr, highWatermarkAfter } from '../partition-state.ts'
 import type { PartitionChanges } from '../reads/partition-changes.ts'
 import { EpochEnds } from './epoch-ends.ts'
 import { FollowerStarts } from './follower-starts.ts'
-import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
+import { type FollowerFetch, InSyncReplicas, type IsrResult, type WantedIsr } from './in-sync-replicas.ts'
 import { OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
 
 /** The replica that leads. `Partition` implements it. */
@@ -212,9 +212,9 @@ export class Leadership {
     if (isLeader && this.inSync.shrink(log.logEndOffset, nowMs, maxLagMs)) this.#leader.requestIsr(this.inSync)
   }
 
-  /** The controller's answer to `wanted`. */
-  onIsrAnswer(wanted: WantedIsr, answer: IsrAnswer): void {
-    this.inSync.onAnswer(wanted, answer)
+  /** The controller's result to `wanted`. */
+  onIsrResult(wanted: WantedIsr, result: IsrResult): void {
+    this.inSync.onResponse(wanted, result)
     this.maybeCommit()
   }
 
@@ -263,8 +263,8 @@ export class Leadership {
 
   /** Answers all that wait, because the epoch has ended or the log has failed. */
   interrupt(outcome: Exclude<WaitOutcome, 'reached'>): void {
-    this.commitWaiters.answerAll(outcome)
-    this.flushWaiters.answerAll(outcome)
+    this.commitWaiters.settleAll(outcome)
+    this.flushWaiters.settleAll(outcome)
     this.checkProgress()
   }
 }

@@ -59,7 +59,7 @@ export class OffsetWaiters {
     }
   }
 
-  answerAll(outcome: WaitOutcome): void {
+  settleAll(outcome: WaitOutcome): void {
     this.reach(Number.POSITIVE_INFINITY, outcome)
   }
 }

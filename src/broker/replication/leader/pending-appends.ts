@@ -38,7 +38,7 @@ export class PendingAppends implements OffsetWaiter {
   /** By slot: true while the batch waits for its acknowledgement. */
   readonly #isWaiting: boolean[]
   #nextSlot = 0
-  #unansweredCount: number
+  #pendingCount: number
   #timer: Timer | undefined
   #resolve: (() => void) | undefined
 
@@ -50,20 +50,20 @@ export class PendingAppends implements OffsetWaiter {
     this.#outcomes = new Array(batchCount)
     this.#partitions = new Array(batchCount)
     this.#isWaiting = new Array(batchCount)
-    this.#unansweredCount = batchCount
+    this.#pendingCount = batchCount
   }
 
   /** Appends the next batch of the request. A batch with a condition has settings of its own. `FirstBatches` needs `target`. */
   add(found: Found, records: Buffer | null, settings: AppendSettings = this.#settings, target?: TopicPartition): void {
     const slot = this.#nextSlot++
-    if (records === null) this.#answer(slot, noRecords)
+    if (records === null) this.#settle(slot, noRecords)
     else if (found instanceof Promise) this.#appendLater(slot, found, records, settings, target)
     else this.#append(slot, found, records, settings, target)
   }
 
   /** Resolves with an outcome for each batch, in order. */
   outcomes(): Promise<readonly AppendOutcome[]> {
-    if (this.#unansweredCount === 0) return Promise.resolve(this.#checkedOutcomes())
+    if (this.#pendingCount === 0) return Promise.resolve(this.#checkedOutcomes())
     return new Promise<void>((resolve) => {
       this.#resolve = resolve
     }).then(() => this.#checkedOutcomes())
@@ -83,7 +83,7 @@ export class PendingAppends implements OffsetWaiter {
 
   onWaited(outcome: WaitOutcome | 'request-timed-out', slot: number): void {
     this.#isWaiting[slot] = false
-    this.#answer(slot, outcome === 'reached' ? this.#outcomes[slot]! : { ok: false, reason: outcome })
+    this.#settle(slot, outcome === 'reached' ? this.#outcomes[slot]! : { ok: false, reason: outcome })
   }
 
   // The closures have methods of their own: V8 would allocate their context for every batch.
@@ -120,7 +120,7 @@ export class PendingAppends implements OffsetWaiter {
     target: TopicPartition | undefined,
   ): void {
     if (!(partition instanceof Partition)) {
-      this.#answer(slot, this.#noted(partition, records, target))
+      this.#settle(slot, this.#noted(partition, records, target))
       return
     }
     const outcome = this.#overtakes(partition, records, settings, target)
@@ -159,7 +159,7 @@ export class PendingAppends implements OffsetWaiter {
     const { origin, requiredAcks } = this.#settings
     if (origin === 'client') partition.traffic?.countProduce(outcome.ok ? undefined : outcome.reason)
     if (!outcome.ok || requiredAcks === 0) {
-      this.#answer(slot, outcome)
+      this.#settle(slot, outcome)
       return
     }
     this.#outcomes[slot] = outcome
@@ -185,10 +185,10 @@ export class PendingAppends implements OffsetWaiter {
     }
   }
 
-  #answer(slot: number, outcome: AppendOutcome): void {
+  #settle(slot: number, outcome: AppendOutcome): void {
     this.#outcomes[slot] = outcome
-    if (--this.#unansweredCount > 0) return
-    assert(this.#unansweredCount === 0, 'each batch is answered exactly once')
+    if (--this.#pendingCount > 0) return
+    assert(this.#pendingCount === 0, 'each batch is answered exactly once')
     this.#timer?.cancel()
     this.#resolve?.()
   }

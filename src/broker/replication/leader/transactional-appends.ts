@@ -79,15 +79,22 @@ export class TransactionalAppends {
     const producerEpoch = view.producerEpoch as ProducerEpoch
     const add = produceVersion >= addingProduceVersion
     const { markers } = queue
-    const answer = await this.#membership.confirm({ transactionalId, producerId, producerEpoch, topic, partition, add })
+    const response = await this.#membership.confirm({
+      transactionalId,
+      producerId,
+      producerEpoch,
+      topic,
+      partition,
+      add,
+    })
     const refused = this.#refused.get(producerId)
     const sequence =
       refused?.producerEpoch === producerEpoch ? Math.min(refused.sequence, view.baseSequence) : view.baseSequence
-    if (answer.ok)
+    if (response.ok)
       return await append({ isCurrent: () => queue.markers === markers, firstSequence: add ? 0 : sequence })
     this.#refused.set(producerId, { producerEpoch, sequence })
     if (this.#refused.size > maxRefusedProducers) this.#refused.delete(this.#refused.keys().next().value!)
-    const message = `The coordinator did not confirm that the partition belongs to the transaction: ${answer.reason}`
-    return { ok: false, reason: answer.reason, message }
+    const message = `The coordinator did not confirm that the partition belongs to the transaction: ${response.reason}`
+    return { ok: false, reason: response.reason, message }
   }
 }

@@ -17,7 +17,7 @@ export interface WatchedPartition {
 
 /**
  * The wait of one long poll. It ends when the last read and the newly readable bytes together reach min_bytes, when the
- * time is up, or when a change to a partition needs an answer. Each partition keeps one running count, and the counts
+ * time is up, or when a change to a partition needs a response. Each partition keeps one running count, and the counts
  * are compared once, after the I/O of a turn. So the appends and commits of that turn share one response.
  */
 export class DelayedFetch implements PartitionWatcher {

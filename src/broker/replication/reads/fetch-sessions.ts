@@ -84,7 +84,7 @@ export class FetchSessions {
   }
 
   /**
-   * Creates a session from a full fetch. `fetched` has one answer for each of `asked`. Returns 0 if there is no room;
+   * Creates a session from a full fetch. `fetched` has one response for each of `asked`. Returns 0 if there is no room;
    * the client then fetches without a session.
    */
   create(

@@ -37,7 +37,7 @@ export function tasksOf(host: LocalHost, admin: AdminLogin) {
 type Tasks = ReturnType<typeof tasksOf>
 export type Task = keyof Tasks
 export type Question<T extends Task> = Parameters<Tasks[T]>[0]
-export type Answer<T extends Task> = Awaited<ReturnType<Tasks[T]>>
+export type TaskResult<T extends Task> = Awaited<ReturnType<Tasks[T]>>
 
 export interface Message {
   readonly task: Task

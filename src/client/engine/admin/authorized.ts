@@ -6,8 +6,8 @@ import { RequestRefusedError } from '../errors.ts'
 /** A broker lists only the groups that the user may describe, unless that user may describe the cluster. */
 export async function seesAllGroups(cluster: Cluster): Promise<boolean> {
   const request = { includeClusterAuthorizedOperations: true }
-  const answer = await cluster.retrying(async () => await (await cluster.any()).call(apis.DescribeCluster, request))
-  return allows(answer.clusterAuthorizedOperations, 'describe')
+  const response = await cluster.retrying(async () => await (await cluster.any()).call(apis.DescribeCluster, request))
+  return allows(response.clusterAuthorizedOperations, 'describe')
 }
 
 /** A broker that does not tell the operations sends a negative number. */

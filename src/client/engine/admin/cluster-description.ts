@@ -203,7 +203,7 @@ export async function registeredBrokers(cluster: Cluster): Promise<readonly { id
   return [...ids].map((id) => ({ id, rack: up.find(({ nodeId }) => nodeId === id)?.rack ?? null }))
 }
 
-/** Combines the metadata with each leader's own answer, because a broker may lead a partition that it cannot read. */
+/** Combines the metadata with each leader's own response, because a broker may lead a partition that it cannot read. */
 export async function describeHealth(cluster: Cluster, topics: readonly TopicMetadata[]): Promise<PartitionHealth> {
   const offline: string[] = []
   const usersFirst = topics.toSorted((left, right) => Number(left.isInternal) - Number(right.isInternal))
@@ -216,22 +216,22 @@ export async function describeHealth(cluster: Cluster, topics: readonly TopicMet
       else led.push({ topic: name, partition })
     }
   }
-  const [answers, underReplicated] = await Promise.all([
+  const [results, underReplicated] = await Promise.all([
     probeOffsets(cluster, led, latest),
     findUnderReplicated(cluster, usersFirst),
   ])
   // An unreachable broker is reported once, not for each partition.
-  const failed = [...answers].flatMap(([partition, answer]) =>
-    answer instanceof RequestRefusedError
-      ? [{ partition, errorName: errorName(answer.errorCode), error: answer.message }]
+  const failed = [...results].flatMap(([partition, result]) =>
+    result instanceof RequestRefusedError
+      ? [{ partition, errorName: errorName(result.errorCode), error: result.message }]
       : [],
   )
   return { topics: topics.length, partitions: count, offline, failed, underReplicated: [...underReplicated] }
 }
 
-type QuorumAnswer = Pick<ClusterDescription, 'quorum' | 'quorumFault'> & { readonly isDenied?: true }
+type QuorumResponse = Pick<ClusterDescription, 'quorum' | 'quorumFault'> & { readonly isDenied?: true }
 
-export async function askQuorum(cluster: Cluster): Promise<QuorumAnswer> {
+export async function askQuorum(cluster: Cluster): Promise<QuorumResponse> {
   // Every broker passes the question on to the leader.
   const connection = await cluster.any()
   if (!connection.serves(apis.DescribeQuorum)) return { quorum: null, quorumFault: null }
@@ -258,10 +258,10 @@ export async function describeQuorum(cluster: Cluster): Promise<QuorumDescriptio
   return quorum
 }
 
-function quorumOf({ topics: answers, nodes }: DescribeQuorumResponse): QuorumDescription | null {
-  const answer = answers[0]?.partitions[0]
-  if (answer === undefined || answer.errorCode !== 0) return null
-  const { leaderId, leaderEpoch, highWatermark, currentVoters, observers } = answer
+function quorumOf({ topics: results, nodes }: DescribeQuorumResponse): QuorumDescription | null {
+  const result = results[0]?.partitions[0]
+  if (result === undefined || result.errorCode !== 0) return null
+  const { leaderId, leaderEpoch, highWatermark, currentVoters, observers } = result
   const memberOf = (member: (typeof currentVoters)[number]): QuorumMember => {
     const { replicaId: id, replicaDirectoryId, logEndOffset, lastFetchTimestamp, lastCaughtUpTimestamp } = member
     const directoryId = replicaDirectoryId === zeroUuid ? null : replicaDirectoryId

@@ -221,9 +221,9 @@ export async function alterTopicSettings(
 /** The ids of the groups that have settings of their own, whether or not the groups exist. */
 export async function groupsWithConfigs(cluster: Cluster): Promise<readonly string[]> {
   const connection = await cluster.any()
-  const answer = await connection.call(apis.ListConfigResources, { resourceTypes: [resourceTypes.group] })
-  expectNoError('Settings of groups', answer.errorCode)
-  return answer.configResources.map(({ resourceName }) => resourceName).sort()
+  const response = await connection.call(apis.ListConfigResources, { resourceTypes: [resourceTypes.group] })
+  expectNoError('Settings of groups', response.errorCode)
+  return response.configResources.map(({ resourceName }) => resourceName).sort()
 }
 
 /** `topic orders`, `broker 1`, `all brokers` */

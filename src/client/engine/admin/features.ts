@@ -50,7 +50,7 @@ export async function upgradeFeature(
   const connection = await cluster.controller()
   const { timeoutMs } = cluster
   const request = { timeoutMs, featureUpdates: [{ feature, maxVersionLevel: level }], validateOnly }
-  const answer = await connection.call(apis.UpdateFeatures, request, { timeoutMs: timeoutMs + 1000 })
-  for (const { errorCode, errorMessage } of [answer, ...answer.results])
+  const response = await connection.call(apis.UpdateFeatures, request, { timeoutMs: timeoutMs + 1000 })
+  for (const { errorCode, errorMessage } of [response, ...response.results])
     expectNoError(`Feature ${feature}`, errorCode, errorMessage)
 }

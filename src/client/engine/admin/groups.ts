@@ -262,14 +262,14 @@ async function fetchCommittedOnce(
   { requireStable, topics, mayBeStale }: OffsetQuestion,
 ): Promise<readonly CommittedOffset[]> {
   const coordinator = await cluster.coordinatorOf(groupId)
-  const answer = await coordinator.call(apis.OffsetFetch, {
+  const response = await coordinator.call(apis.OffsetFetch, {
     groupId,
     topics: null,
     mayBeStale,
     // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
     requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
   })
-  return committedIn(groupId, answer, topics)
+  return committedIn(groupId, response, topics)
 }
 
 /**
@@ -308,11 +308,11 @@ const groupsPerFetch = 500
 
 function committedIn(
   groupId: string,
-  answer: Pick<OffsetFetchResponse, 'errorCode' | 'topics'>,
+  response: Pick<OffsetFetchResponse, 'errorCode' | 'topics'>,
   topics: OffsetQuestion['topics'],
 ): CommittedOffset[] {
-  expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
-  const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
+  expectNoError(`Offsets of group ${groupId}`, response.errorCode)
+  const wanted = response.topics.filter(({ name }) => topics?.has(name) ?? true)
   return wanted.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
       expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)

@@ -132,8 +132,8 @@ async function coordinatorStates(
 /** A listing silently leaves out the ids that the user may not describe. Any broker checks that permission first. */
 async function hidesIds(cluster: Cluster): Promise<boolean> {
   const request = { transactionalIds: ['0-rookery-permission-check'] }
-  const answer = await cluster.retrying(async () => (await cluster.any()).call(apis.DescribeTransactions, request))
-  return answer.transactionStates[0]?.errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+  const response = await cluster.retrying(async () => (await cluster.any()).call(apis.DescribeTransactions, request))
+  return response.transactionStates[0]?.errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
 }
 
 async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): Promise<readonly OpenTransaction[]> {
@@ -170,10 +170,10 @@ export async function describeProducers(
   return await cluster.retrying(async () => {
     const byLeader = [...(await groupByLeader(cluster, topicPartitions))]
     const askInParts = async (leaderId: number, led: readonly TopicPartition[]) => {
-      const answers: OpenTransaction[][] = []
+      const responses: OpenTransaction[][] = []
       for (const part of chunksOf(led, partitionsPerRequest))
-        answers.push((await askLeader(cluster, leaderId, part)).filter(isWanted))
-      return answers.flat()
+        responses.push((await askLeader(cluster, leaderId, part)).filter(isWanted))
+      return responses.flat()
     }
     return (await Promise.all(byLeader.map(([leaderId, led]) => askInParts(leaderId, led)))).flat()
   })
@@ -186,8 +186,8 @@ async function askLeader(
 ): Promise<OpenTransaction[]> {
   const leader = await cluster.whileListed(leaderId)
   const topics = groupByTopic(topicPartitions).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
-  const answer = await leader.call(apis.DescribeProducers, { topics })
-  return answer.topics.flatMap(({ name: topic, partitions }) =>
+  const response = await leader.call(apis.DescribeProducers, { topics })
+  return response.topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, errorCode, errorMessage, activeProducers }) => {
       expectNoError(`Producers of ${topic}-${partition}`, errorCode, errorMessage)
       return activeProducers.map((producer) => {

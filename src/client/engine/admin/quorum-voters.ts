@@ -19,16 +19,16 @@ export async function addVoter(
   const { timeoutMs } = cluster
   const listeners = [{ name: 'CONTROLLER', host, port }]
   const request = { clusterId: null, timeoutMs, voterId: id, voterDirectoryId: directoryId, listeners }
-  const answer = await connection.call(apis.AddRaftVoter, request, withReplyMargin(cluster))
-  expectNoError(`Voter ${id}`, answer.errorCode, answer.errorMessage)
+  const response = await connection.call(apis.AddRaftVoter, request, withReplyMargin(cluster))
+  expectNoError(`Voter ${id}`, response.errorCode, response.errorMessage)
 }
 
 /** Removes a voter, which may remain an observer. Throws `RequestRefusedError`. */
 export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumVoter): Promise<void> {
   const connection = await cluster.forChange()
   const request = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
-  const answer = await connection.call(apis.RemoveRaftVoter, request, withReplyMargin(cluster))
-  expectNoError(`Voter ${id}`, answer.errorCode, answer.errorMessage)
+  const response = await connection.call(apis.RemoveRaftVoter, request, withReplyMargin(cluster))
+  expectNoError(`Voter ${id}`, response.errorCode, response.errorMessage)
 }
 
 /**
@@ -37,9 +37,9 @@ export async function removeVoter(cluster: Cluster, { id, directoryId }: QuorumV
  */
 export async function unregisterController(cluster: Cluster, controllerId: number): Promise<boolean> {
   const connection = await cluster.forChange()
-  const answer = await connection.call(apis.UnregisterController, { controllerId }, withReplyMargin(cluster))
-  if (answer.errorCode === ErrorCode.CONTROLLER_ID_NOT_REGISTERED) return false
-  expectNoError(`Controller ${controllerId}`, answer.errorCode, answer.errorMessage)
+  const response = await connection.call(apis.UnregisterController, { controllerId }, withReplyMargin(cluster))
+  if (response.errorCode === ErrorCode.CONTROLLER_ID_NOT_REGISTERED) return false
+  expectNoError(`Controller ${controllerId}`, response.errorCode, response.errorMessage)
   return true
 }
 

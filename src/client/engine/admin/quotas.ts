@@ -27,10 +27,10 @@ export async function listQuotas(
       ? { entityType, matchType: matchTypes.any, match: null }
       : { entityType, matchType: name === null ? matchTypes.default : matchTypes.exact, match: name },
   )
-  const answer = await (await cluster.any()).call(apis.DescribeClientQuotas, { components, strict })
-  expectNoError('Quotas', answer.errorCode, answer.errorMessage)
+  const response = await (await cluster.any()).call(apis.DescribeClientQuotas, { components, strict })
+  expectNoError('Quotas', response.errorCode, response.errorMessage)
   const sortKey = ({ entity }: EntityQuotas) => JSON.stringify([entity.user, entity['client-id'], entity.ip])
-  return (answer.entries ?? [])
+  return (response.entries ?? [])
     .map(({ entity, values }) => ({
       entity: Object.fromEntries(entity.map(({ entityType, entityName }) => [entityType, entityName])),
       quotas: Object.fromEntries(values.map(({ key, value }) => [key, value])),

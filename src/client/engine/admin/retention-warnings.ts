@@ -80,10 +80,10 @@ async function recordsBefore(
   time: bigint,
 ): Promise<Amounts> {
   const led = topicPartitions.filter(({ leaderId }) => leaderId >= 0)
-  const answers = await Promise.all([earliest, time, latest].map((at) => probeOffsets(cluster, led, at, 0)))
+  const results = await Promise.all([earliest, time, latest].map((at) => probeOffsets(cluster, led, at, 0)))
   const counts = new Map<RetentionChange, number>()
   for (const topicPartition of led) {
-    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(topicPartition)))
+    const [start, kept, end] = results.map((offsets) => offsets.get(partitionName(topicPartition)))
     const until = typeof kept === 'number' && kept >= 0 ? kept : end
     if (typeof start === 'number' && typeof until === 'number') counts.set(topicPartition, until - start)
   }

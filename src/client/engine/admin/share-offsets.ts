@@ -22,8 +22,8 @@ export async function askShareOffsets(
   only: readonly { topicName: string; partitions: readonly number[] }[] | null = null,
 ) {
   const groups = groupIds.map((groupId) => ({ groupId, topics: only }))
-  const answer = await coordinator.call(apis.DescribeShareGroupOffsets, { groups })
-  return answer.groups.map(({ groupId, errorCode, errorMessage, topics }) => {
+  const response = await coordinator.call(apis.DescribeShareGroupOffsets, { groups })
+  return response.groups.map(({ groupId, errorCode, errorMessage, topics }) => {
     const offsets = topics.flatMap(({ topicName: topic, partitions }) =>
       partitions.map(
         ({ partitionIndex: partition, startOffset, lag, errorCode }): ShareOffset => ({
@@ -62,10 +62,10 @@ export async function alterShareOffsets(
   await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
     const mirrorFence = await fence(topics.map(({ topicName }) => topicName))
-    const answer = await coordinator.call(apis.AlterShareGroupOffsets, { groupId, topics, mirrorFence })
-    if (answer.errorCode === ErrorCode.NON_EMPTY_GROUP) throw activeGroupError(groupId)
-    expectNoError(`Group ${groupId}`, answer.errorCode, answer.errorMessage)
-    const results = answer.responses.flatMap(({ topicName: topic, partitions }) =>
+    const response = await coordinator.call(apis.AlterShareGroupOffsets, { groupId, topics, mirrorFence })
+    if (response.errorCode === ErrorCode.NON_EMPTY_GROUP) throw activeGroupError(groupId)
+    expectNoError(`Group ${groupId}`, response.errorCode, response.errorMessage)
+    const results = response.responses.flatMap(({ topicName: topic, partitions }) =>
       partitions.map((result) => ({ ...result, topic, partition: result.partitionIndex })),
     )
     expectOffsetsStored(groupId, results)

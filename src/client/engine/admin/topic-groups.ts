@@ -66,10 +66,10 @@ function readersAmong(cluster: Cluster, topicName: string, list: () => Promise<r
         own.map(({ groupId }) => groupId),
         groupsPerRequest,
       )) {
-        const answers = await askShareOffsets(await cluster.broker(coordinatorId), groupIds, [
+        const responses = await askShareOffsets(await cluster.broker(coordinatorId), groupIds, [
           { topicName, partitions },
         ])
-        for (const { groupId, errorCode, errorMessage, offsets } of answers) {
+        for (const { groupId, errorCode, errorMessage, offsets } of responses) {
           if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) continue
           expectNoError(`Offsets of group ${groupId}`, errorCode, errorMessage)
           if (offsets.some((each) => each.startOffset !== null || each.errorCode !== ErrorCode.NONE))

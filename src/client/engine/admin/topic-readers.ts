@@ -1,8 +1,8 @@
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { assignedPartitions } from '../membership.ts'
-import { askAboutGroups } from './group-answers.ts'
 import { type GroupLag, groupLags, type LocalCoordinator } from './group-lags.ts'
+import { askAboutGroups } from './group-responses.ts'
 import type { GroupListing } from './groups.ts'
 
 /**
@@ -25,7 +25,7 @@ export async function readersOf(
     const ofType = (wanted: string) => own.filter(({ type }) => type === wanted)
     await askAboutGroups(cluster, coordinatorId, ofType('classic'), {
       ask: async (connection, groups) => (await connection.call(apis.DescribeGroups, { groups })).groups,
-      onAnswer({ groupId }, { members }) {
+      onResponse({ groupId }, { members }) {
         if (members.some(({ memberAssignment }) => assigns(memberAssignment, topic))) assigned.add(groupId)
       },
       onRefused,
@@ -33,7 +33,7 @@ export async function readersOf(
     await askAboutGroups(cluster, coordinatorId, ofType('consumer'), {
       ask: async (connection, groupIds) =>
         (await connection.call(apis.ConsumerGroupDescribe, { groupIds, includeAuthorizedOperations: false })).groups,
-      onAnswer({ groupId }, { members }) {
+      onResponse({ groupId }, { members }) {
         const topics = members.flatMap(({ assignment }) => assignment.topicPartitions)
         if (topics.some(({ topicName }) => topicName === topic)) assigned.add(groupId)
       },

@@ -32,9 +32,9 @@ export async function listTransactions(
     const listed: TransactionListing[] = []
     for (const { nodeId: coordinatorId } of (await cluster.refresh([])).brokers) {
       const connection = await cluster.watched(coordinatorId)
-      const answer = await connection.call(apis.ListTransactions, { stateFilters: [], producerIdFilters })
-      expectNoError(`Transactions of broker ${coordinatorId}`, answer.errorCode)
-      for (const { transactionalId, transactionState: state, producerId } of answer.transactionStates) {
+      const response = await connection.call(apis.ListTransactions, { stateFilters: [], producerIdFilters })
+      expectNoError(`Transactions of broker ${coordinatorId}`, response.errorCode)
+      for (const { transactionalId, transactionState: state, producerId } of response.transactionStates) {
         listed.push({ transactionalId, state, producerId, coordinatorId })
       }
     }
@@ -49,8 +49,8 @@ export async function describeTransaction(
 ): Promise<TransactionDescription | undefined> {
   return await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(transactionalId, 'transaction')
-    const answer = await coordinator.call(apis.DescribeTransactions, { transactionalIds: [transactionalId] })
-    const found = answer.transactionStates[0]!
+    const response = await coordinator.call(apis.DescribeTransactions, { transactionalIds: [transactionalId] })
+    const found = response.transactionStates[0]!
     if (found.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
     expectNoError(`Transaction ${transactionalId}`, found.errorCode)
     return descriptionOf(found)
@@ -119,7 +119,7 @@ export async function fenceProducer(
 ): Promise<void> {
   await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(transactionalId, 'transaction')
-    const answer = await coordinator.call(apis.InitProducerId, { transactionalId, transactionTimeoutMs: timeoutMs })
-    expectNoError(`Transaction ${transactionalId}`, answer.errorCode)
+    const response = await coordinator.call(apis.InitProducerId, { transactionalId, transactionTimeoutMs: timeoutMs })
+    expectNoError(`Transaction ${transactionalId}`, response.errorCode)
   })
 }

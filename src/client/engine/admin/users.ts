@@ -19,9 +19,9 @@ export interface ScramUser {
 /** Those of `names` that exist, or all users. Sorted. Throws `RequestRefusedError`. */
 export async function listUsers(cluster: Cluster, names?: readonly string[]): Promise<readonly ScramUser[]> {
   const users = names?.map((name) => ({ name })) ?? null
-  const answer = await (await cluster.any()).call(apis.DescribeUserScramCredentials, { users })
-  expectNoError('Users', answer.errorCode, answer.errorMessage)
-  return answer.results
+  const response = await (await cluster.any()).call(apis.DescribeUserScramCredentials, { users })
+  expectNoError('Users', response.errorCode, response.errorMessage)
+  return response.results
     .filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND)
     .map(({ user, errorCode, errorMessage, credentialInfos }) => {
       expectNoError(`User ${user}`, errorCode, errorMessage)

@@ -26,7 +26,7 @@ const fencedCodes: readonly number[] = [
   ErrorCode.UNKNOWN_MEMBER_ID,
   ErrorCode.GROUP_ID_NOT_FOUND,
 ]
-/** Answers to a join that mean: the cluster has the protocol switched off, or cannot convert this classic group. */
+/** Responses to a join that mean: the cluster has the protocol switched off, or cannot convert this classic group. */
 const classicCodes: readonly number[] = [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.GROUP_ID_NOT_FOUND]
 
 /** ConsumerGroupHeartbeat (KIP-848). The coordinator assigns, and the member releases only the partitions that move. */

@@ -219,7 +219,7 @@ export class GroupConsumer {
 
   get #state(): ConsumerStatus['state'] {
     if (this.#isStopping) return this.#hasStopped ? 'stopped' : 'stopping'
-    if (this.#outages.size > 0 || this.#member.isUnanswered) return 'disconnected'
+    if (this.#outages.size > 0 || this.#member.lacksResponse) return 'disconnected'
     const isMoving = ({ drained, feed }: OwnedPartition) => drained !== undefined || feed === undefined
     if (this.#member.isRebalancing || [...this.#partitions.values()].some(isMoving)) return 'rebalancing'
     return 'running'

@@ -32,7 +32,7 @@ export interface LeaderLinkOptions {
   isFollowerOf(feed: Feed): boolean
   onRedirect(feed: Feed, nodeId: number): void
   /** The leader has answered for the feed. `hasChanged`: there is something new to read or to see. */
-  onAnswer(feed: Feed, hasChanged: boolean): void
+  onResponse(feed: Feed, hasChanged: boolean): void
   onFault(feed: Feed, error: unknown): void
 }
 
@@ -134,7 +134,7 @@ export class LeaderLink {
   }
 
   async #resolveStarts(connection: BrokerConnection, feeds: readonly Feed[]): Promise<void> {
-    const { cluster, onAnswer, onFault } = this.#options
+    const { cluster, onResponse, onFault } = this.#options
     const topics = groupByTopic(feeds).map((own) => ({
       name: own[0]!.topic,
       partitions: own.map((feed) => ({
@@ -157,7 +157,7 @@ export class LeaderLink {
           onFault(feed, refusalOfRead(`Offset of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE))
         else {
           feed.startAt(positionAt(offset < 0 ? feed.endBeforeSearch! : offset))
-          onAnswer(feed, true)
+          onResponse(feed, true)
         }
       }
     }
@@ -182,35 +182,35 @@ export class LeaderLink {
       partitionMaxBytes: partitionBytes(),
       rackId: rackId(),
     }
-    const answers = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
+    const responses = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
     const untilMs = cluster.platform.clock.monotonic() + maxSilenceMs
     // For speed: `for...of` in an async function allocates an iterator and its results.
     positions.forEach(({ feed, from, currentLeaderEpoch }) => {
       if (!this.feeds.has(feed)) return
       if (!feed.hasJustFailed) feed.endKnownUntilMs = untilMs
       feed.hasJustFailed = false
-      const answer = answers.get(feed.name)
-      if (answer !== undefined && feed.fetchFrom === from) this.#take(feed, from, currentLeaderEpoch, answer)
+      const response = responses.get(feed.name)
+      if (response !== undefined && feed.fetchFrom === from) this.#take(feed, from, currentLeaderEpoch, response)
     })
   }
 
-  #take(feed: Feed, from: Position, currentLeaderEpoch: number, answer: RawPartition): void {
-    const { cluster, isFollowerOf, onAnswer, onFault, onRedirect } = this.#options
-    const { errorCode, divergingEpoch, records, abortedTransactions, preferredReadReplica } = answer
+  #take(feed: Feed, from: Position, currentLeaderEpoch: number, response: RawPartition): void {
+    const { cluster, isFollowerOf, onResponse, onFault, onRedirect } = this.#options
+    const { errorCode, divergingEpoch, records, abortedTransactions, preferredReadReplica } = response
     if (errorCode !== 0 || divergingEpoch.endOffset >= 0) {
       const what = `Fetch of ${feed.name}`
       // Only a leader can tell that a position is lost.
-      const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, answer)
+      const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, response)
       if (verdict instanceof LostPositionError) feed.fault = verdict
       if (verdict === 'ask again') onFault(feed, new PassingRefusal(what, errorCode || ErrorCode.OFFSET_NOT_AVAILABLE))
       else if (verdict === 'no matter of the position') onFault(feed, refusalOfRead(what, errorCode))
-      else onAnswer(feed, true)
+      else onResponse(feed, true)
       return
     }
     feed.refusalCount = 0
     const hasGrown =
       records !== null && records.length > 0 && feed.append(records, abortedTransactions, currentLeaderEpoch)
-    const endOffset = cluster.isolationLevel === 1 ? answer.lastStableOffset : answer.highWatermark
+    const endOffset = cluster.isolationLevel === 1 ? response.lastStableOffset : response.highWatermark
     if (endOffset >= 0) feed.knownEndOffset = endOffset
     if (hasGrown) {
       // Only the first partition with data may exceed the limits, so each must get its turn at the front.
@@ -218,7 +218,7 @@ export class LeaderLink {
       this.feeds.delete(feed)
       this.feeds.set(feed, leaderEpoch)
     }
-    onAnswer(feed, hasGrown || feed.fault !== undefined)
+    onResponse(feed, hasGrown || feed.fault !== undefined)
     if (preferredReadReplica >= 0 && preferredReadReplica !== this.#nodeId && this.feeds.has(feed))
       onRedirect(feed, preferredReadReplica)
   }

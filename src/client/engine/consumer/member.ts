@@ -44,7 +44,7 @@ export class Member {
   #askedAtMs = Number.POSITIVE_INFINITY
   /** The start of the last beat that was answered. */
   #renewedAtMs = Number.NEGATIVE_INFINITY
-  /** Resolved by the answer to the next beat that starts. */
+  /** Resolved by the response to the next beat that starts. */
   #nextRenewal: Deferred<void> | undefined
   #hasExpired = false
   #isLeaving = false
@@ -65,7 +65,7 @@ export class Member {
   }
 
   /** A heartbeat is long overdue, though its request has not timed out yet. A join may rightly take longer. */
-  get isUnanswered(): boolean {
+  get lacksResponse(): boolean {
     return !this.isRebalancing && this.#options.cluster.platform.clock.monotonic() - this.#askedAtMs >= maxSilenceMs
   }
 
@@ -79,7 +79,7 @@ export class Member {
         const beat = await this.#beat()
         retries.reset()
         this.checkSession()
-        // After an expiry the answer belongs to partitions that were dropped.
+        // After an expiry the response belongs to partitions that were dropped.
         if (this.#isOver || this.#hasExpired) continue
         this.#follow(beat)
         await this.#alarm.sleep(beat.nextMs)

@@ -33,7 +33,7 @@ export class Prefetcher {
   /** Each feed's link. Undefined while it waits for metadata. */
   readonly #routes = new Map<Feed, LeaderLink | undefined>()
   readonly #links = new Map<number, LeaderLink>()
-  /** The last error of each feed that has had no answer since. The feed that has waited longest is first. */
+  /** The last error of each feed that has had no response since. The feed that has waited longest is first. */
   readonly #faults = new Map<Feed, unknown>()
   readonly #nearest: NearestReplicas
   #routedAtMs = Number.NEGATIVE_INFINITY
@@ -122,7 +122,7 @@ export class Prefetcher {
     if (topicId !== feed.topicId) {
       const offset = typeof feed.fetchFrom === 'bigint' ? -1 : feed.fetchFrom.offset
       feed.fault = new LostPositionError('TOPIC_RECREATED', feed, offset)
-      this.#answered(feed, true)
+      this.#onResponse(feed, true)
       return
     }
     const previous = this.#routes.get(feed)
@@ -159,14 +159,14 @@ export class Prefetcher {
         this.#nearest.choose(feed, replicaId, this.#nowMs)
         this.#moveTo(feed, replicaId, link.feeds.get(feed)!)
       },
-      onAnswer: (feed, hasChanged) => this.#answered(feed, hasChanged),
+      onResponse: (feed, hasChanged) => this.#onResponse(feed, hasChanged),
       onFault: (feed, error) => this.#fail(feed, error),
     })
     this.#links.set(nodeId, link)
     return link
   }
 
-  #answered(feed: Feed, hasChanged: boolean): void {
+  #onResponse(feed: Feed, hasChanged: boolean): void {
     if (feed.isComplete) this.remove(feed)
     else this.#clearFault(feed)
     if (hasChanged) this.#options.onChange(feed)
@@ -183,7 +183,7 @@ export class Prefetcher {
     this.#alarm.wake()
   }
 
-  /** Answers for other feeds do not extend the time that the retries give to the first. */
+  /** Responses for other feeds do not extend the time that the retries give to the first. */
   #clearFault(feed: Feed): void {
     if (!this.#faults.has(feed)) return
     if (this.#faults.keys().next().value === feed) this.#options.retries.reset()

@@ -54,7 +54,7 @@ interface SentRequest {
   readonly timeoutMs: number
 }
 
-type PartitionAnswer = ProduceResponse['responses'][number]['partitionResponses'][number]
+type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
 
 const maxRequestsInFlight = 8
 /** Event Hubs closes the connection for a request above 1,046,528 bytes. Only a single record can exceed this limit. */
@@ -84,7 +84,7 @@ export class BrokerLink {
   /** The broker reads nothing until then, because of a quota (KIP-219). */
   #throttledUntilMs = 0
   #progressAtMs = Number.NEGATIVE_INFINITY
-  #answeredBytes = 0
+  #respondedBytes = 0
 
   constructor(cluster: Cluster, nodeId: number, handlers: LinkHandlers) {
     this.#cluster = cluster
@@ -169,7 +169,7 @@ export class BrokerLink {
     }))
     // The broker's wait ends first, so that a slow follower does not cost the connection.
     const request = { transactionalId, acks, timeoutMs: Math.ceil(attemptMs * 0.8), topicData }
-    const start = { sentAtMs: this.#cluster.platform.clock.monotonic(), answeredBytes: this.#answeredBytes }
+    const start = { sentAtMs: this.#cluster.platform.clock.monotonic(), respondedBytes: this.#respondedBytes }
     const sizeBytes = taken.reduce((sum, { bytes }) => sum + bytes.length, 0)
     // A large record, or a batch that may be stored, cannot be divided to fit a slow link. It gets more time instead.
     const timeoutMs = sizeBytes > this.requestBytes ? Math.min(2 * attemptMs, this.#cluster.timeoutMs) : attemptMs
@@ -187,7 +187,7 @@ export class BrokerLink {
     } catch (error) {
       this.requestBytes = minRequestBytes // the link may have become slow
       for (const { queue, batch } of taken) {
-        queue.onUnanswered(batch, error)
+        queue.onNoResponse(batch, error)
         this.#handlers.onRetry(queue, this.#nodeId, error)
       }
       return
@@ -214,11 +214,11 @@ export class BrokerLink {
   }
 
   /** A request should take a fifth of its attempt, at the rate at which bytes were answered while this one was under way. */
-  #resize(sizeBytes: number, start: { sentAtMs: number; answeredBytes: number }, attemptMs: number): void {
-    this.#answeredBytes += sizeBytes
+  #resize(sizeBytes: number, start: { sentAtMs: number; respondedBytes: number }, attemptMs: number): void {
+    this.#respondedBytes += sizeBytes
     const elapsedShare = (this.#cluster.platform.clock.monotonic() - start.sentAtMs) / (attemptMs / 5)
-    const fittingBytes = (this.#answeredBytes - start.answeredBytes) / elapsedShare
-    // A small request with a quick answer shows only that the link is at least so fast.
+    const fittingBytes = (this.#respondedBytes - start.respondedBytes) / elapsedShare
+    // A small request with a quick response shows only that the link is at least so fast.
     const leastBytes = elapsedShare > 1 ? minRequestBytes : this.requestBytes
     this.requestBytes = Math.min(maxRequestBytes, Math.max(leastBytes, fittingBytes))
   }
@@ -266,34 +266,34 @@ export class BrokerLink {
       timers.set(throttleTimeMs + 1, () => this.#handlers.onChange())
     }
     const nowMs = this.#cluster.awake.clock.monotonic()
-    const answers = answersOf(responses)
+    const results = responsesOf(responses)
     for (const { queue, batch } of taken) {
-      const answer = answers.get(queue.topic)?.get(queue.partition)
+      const response = results.get(queue.topic)?.get(queue.partition)
       // As in Java's producer: an earlier attempt has stored the batch, at an offset that the broker no longer knows.
-      if (answer?.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && batch.mayBeStored) {
+      if (response?.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && batch.mayBeStored) {
         queue.onAcknowledged(batch, -1)
         continue
       }
-      if (answer?.errorCode === ErrorCode.NONE) {
+      if (response?.errorCode === ErrorCode.NONE) {
         this.#progressAtMs = nowMs
-        queue.onAcknowledged(batch, answer.baseOffset)
+        queue.onAcknowledged(batch, response.baseOffset)
         continue
       }
-      const errorCode = answer?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      const error = new RequestRefusedError(`Records to ${partitionName(queue)}`, errorCode, answer?.errorMessage)
-      const badIndexes = answer?.recordErrors.map(({ batchIndex }) => batchIndex) ?? []
+      const errorCode = response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const error = new RequestRefusedError(`Records to ${partitionName(queue)}`, errorCode, response?.errorMessage)
+      const badIndexes = response?.recordErrors.map(({ batchIndex }) => batchIndex) ?? []
       if (queue.onRefused(batch, error, badIndexes)) this.#handlers.onRetry(queue, this.#nodeId, error)
     }
   }
 }
 
 /** By topic and partition. A broker may answer in any order. */
-function answersOf(responses: ProduceResponse['responses']): Map<string, Map<number, PartitionAnswer>> {
-  const answers = new Map<string, Map<number, PartitionAnswer>>()
+function responsesOf(responses: ProduceResponse['responses']): Map<string, Map<number, PartitionResponse>> {
+  const results = new Map<string, Map<number, PartitionResponse>>()
   for (const { name, partitionResponses } of responses) {
-    const byPartition = new Map<number, PartitionAnswer>()
-    for (const answer of partitionResponses) byPartition.set(answer.index, answer)
-    answers.set(name, byPartition)
+    const byPartition = new Map<number, PartitionResponse>()
+    for (const response of partitionResponses) byPartition.set(response.index, response)
+    results.set(name, byPartition)
   }
-  return answers
+  return results
 }

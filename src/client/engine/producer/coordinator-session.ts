@@ -102,9 +102,9 @@ export class CoordinatorSession implements ProducerTransaction {
     const request = { transactionalId: this.transactionalId, transactionTimeoutMs, ...previous }
     await this.#call(async (connection) => {
       this.#version = await transactionVersionOf(connection)
-      const answer = await connection.call(apis.InitProducerId, request, { newestVersion: initVersion })
-      this.#expectNoError(answer.errorCode)
-      this.identity = { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+      const response = await connection.call(apis.InitProducerId, request, { newestVersion: initVersion })
+      this.#expectNoError(response.errorCode)
+      this.identity = { producerId: response.producerId, producerEpoch: response.producerEpoch }
     })
     this.hasUnclearRequest = false
   }
@@ -112,8 +112,8 @@ export class CoordinatorSession implements ProducerTransaction {
   /** True if the last change of the id was the coordinator's abort of an open transaction of `identity`. */
   async hasTimedOut({ producerId, producerEpoch }: ProducerIdentity): Promise<boolean> {
     return await this.#call(async (connection) => {
-      const answer = await connection.call(apis.DescribeTransactions, { transactionalIds: [this.transactionalId] })
-      const state = answer.transactionStates[0]!
+      const response = await connection.call(apis.DescribeTransactions, { transactionalIds: [this.transactionalId] })
+      const state = response.transactionStates[0]!
       this.#expectNoError(state.errorCode)
       // Another process would have raised the epoch twice: for the abort, and for itself.
       const isNextEpoch = state.producerId === producerId && state.producerEpoch === producerEpoch + 1
@@ -135,8 +135,8 @@ export class CoordinatorSession implements ProducerTransaction {
     }
     await this.#call(async (connection) => {
       this.#requireNoAbort()
-      const answer = await connection.call(apis.AddPartitionsToTxn, request, { newestVersion: addPartitionsVersion })
-      for (const { name, resultsByPartition } of answer.resultsByTopicV3AndBelow) {
+      const response = await connection.call(apis.AddPartitionsToTxn, request, { newestVersion: addPartitionsVersion })
+      for (const { name, resultsByPartition } of response.resultsByTopicV3AndBelow) {
         for (const { partitionIndex, partitionErrorCode } of resultsByPartition) {
           // Another partition has the real error.
           if (partitionErrorCode === ErrorCode.OPERATION_NOT_ATTEMPTED) continue
@@ -176,8 +176,8 @@ export class CoordinatorSession implements ProducerTransaction {
     const newestVersion = usesIds ? topicIdVersion : requestVersions[this.#version].txnOffsetCommit
     await this.#call(async (connection) => {
       this.#requireNoAbort()
-      const answer = await connection.call(apis.TxnOffsetCommit, request, { newestVersion })
-      for (const { name, topicId, partitions } of answer.topics) {
+      const response = await connection.call(apis.TxnOffsetCommit, request, { newestVersion })
+      for (const { name, topicId, partitions } of response.topics) {
         const topic = name || topics.find((each) => each.topicId === topicId)!.name
         for (const { partitionIndex, errorCode } of partitions) {
           const subject = `Offset of ${topic}-${partitionIndex} in group ${groupId}`
@@ -241,9 +241,9 @@ export class CoordinatorSession implements ProducerTransaction {
           subject: `the request for ${name}`,
           timeoutMs: cluster.attemptMs,
         })
-        const answer = await asking
+        const response = await asking
         retryState.reset()
-        return answer
+        return response
       } catch (error) {
         const errorCode = error instanceof RequestRefusedError ? error.errorCode : undefined
         if (errorCode === undefined || !noEffectCodes.has(errorCode)) {

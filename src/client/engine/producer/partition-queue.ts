@@ -246,7 +246,7 @@ export class PartitionQueue implements TopicPartition {
   }
 
   /** The request got no response. */
-  onUnanswered(batch: PendingBatch, error: unknown): void {
+  onNoResponse(batch: PendingBatch, error: unknown): void {
     this.#landFailed(batch, true)
     // Without a sequence, a retry could store the batch twice.
     if (!batch.isDone && batch.numbers === undefined) this.#fail(batch, error)

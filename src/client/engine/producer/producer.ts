@@ -563,12 +563,12 @@ export class Producer {
 async function requestIdentity(cluster: Cluster): Promise<ProducerIdentity> {
   const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
   return await cluster.retrying(async () => {
-    const answer = await cluster.askWilling(async (connection) =>
+    const response = await cluster.askWilling(async (connection) =>
       connection.serves(apis.InitProducerId) ? await connection.call(apis.InitProducerId, request) : undefined,
     )
-    if (answer === undefined) return notIdempotent
-    expectNoError('Producer id', answer.errorCode)
-    return { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+    if (response === undefined) return notIdempotent
+    expectNoError('Producer id', response.errorCode)
+    return { producerId: response.producerId, producerEpoch: response.producerEpoch }
   })
 }
 

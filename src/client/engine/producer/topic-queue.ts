@@ -51,7 +51,7 @@ export class TopicQueue {
   #loading: Promise<void> | undefined
   #stickyPartition: number
   #wasMissing = false
-  #seenAnswers = 0
+  #seenResponses = 0
 
   constructor(cluster: Cluster, name: string, settings: TopicSettings) {
     this.#cluster = cluster
@@ -106,11 +106,11 @@ export class TopicQueue {
     if (cached !== undefined && this.metadata !== undefined) this.#adopt(cached)
   }
 
-  /** Takes over a newer answer, because another call may have recreated the topic. Cheap enough for every record. */
+  /** Takes over a newer response, because another call may have recreated the topic. Cheap enough for every record. */
   followCache(): void {
-    const { metadataAnswers } = this.#cluster
-    if (metadataAnswers === this.#seenAnswers) return
-    this.#seenAnswers = metadataAnswers
+    const { metadataResponses } = this.#cluster
+    if (metadataResponses === this.#seenResponses) return
+    this.#seenResponses = metadataResponses
     // A retry of any call empties the cache, but its last entry is still newer than this one.
     const last = this.#cluster.lastKnownTopic(this.name)
     if (last !== undefined && this.metadata !== undefined && last !== this.metadata) this.#adopt(last)

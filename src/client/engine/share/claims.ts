@@ -41,7 +41,7 @@ interface Entry {
   readonly locks: PartitionLocks
   /** The epoch of the leader that has answered the last claim. */
   leaderEpoch: number
-  /** The session with that leader. Undefined from the loss of either until the next answer. */
+  /** The session with that leader. Undefined from the loss of either until the next response. */
   holder: ClaimHolder | undefined
   /** The broker that a claim goes to. Undefined if the last metadata names none. */
   leaderId: number | undefined
@@ -118,21 +118,25 @@ export class Claims {
   }
 
   /** Returns the locks that `holder` has from now on. Undefined if another leader has answered since `sent` was made. */
-  onAnswered(
+  onResponse(
     key: string,
     partition: SharePartition,
     holder: ClaimHolder,
     sent: Claim,
-    answer: ClaimRefusals & { readonly leaderEpoch: number; readonly lockDurationMs: number; readonly sinceMs: number },
+    response: ClaimRefusals & {
+      readonly leaderEpoch: number
+      readonly lockDurationMs: number
+      readonly sinceMs: number
+    },
   ): PartitionLocks | undefined {
     const entry = this.#entries.get(key) ?? this.#add(key, partition, sent.leaderEpoch)
     if (entry.holder !== undefined || entry.leaderEpoch !== sent.leaderEpoch) return undefined
     cancelTimers(entry)
     entry.holder = holder
     entry.leaderId = holder.brokerId
-    entry.leaderEpoch = answer.leaderEpoch
-    entry.lockDurationMs = answer.lockDurationMs
-    entry.locks.onClaimed(answer, answer.sinceMs, answer.lockDurationMs)
+    entry.leaderEpoch = response.leaderEpoch
+    entry.lockDurationMs = response.lockDurationMs
+    entry.locks.onClaimed(response, response.sinceMs, response.lockDurationMs)
     this.guard(key)
     this.#options.onChange()
     return entry.locks

@@ -59,7 +59,7 @@ export class ShareMember {
   }
 
   /** A heartbeat is long overdue, though its request has not timed out yet. */
-  get isUnanswered(): boolean {
+  get lacksResponse(): boolean {
     return this.#options.platform.clock.monotonic() - this.#dueAtMs >= maxSilenceMs
   }
 

@@ -29,8 +29,8 @@ import type { ControllerProbe } from './probe.ts'
 import type { RecordSink } from './record-sink.ts'
 
 /** Outcome of a request. */
-export type ControllerAnswer<Response> =
-  /** The answer is true in every image that holds entry `index`. Only another node tells its `release`: 0 up to 0.14. */
+export type ControllerResponse<Response> =
+  /** The response is true in every image that holds entry `index`. Only another node tells its `release`: 0 up to 0.14. */
   | { readonly ok: true; readonly response: Response; readonly index: number; readonly release?: number }
   /**
    * This node isn't the active controller. `mayBeStored`: it was when it decided, and the next one may keep the
@@ -72,7 +72,7 @@ export class ControllerLoop {
   /** Entries that the full sink refused. Their indexes are taken, so no new decision is made until they are sent. */
   #unsent: (readonly MetadataRecord[])[] = []
   /** Decided, in the order of their indexes. */
-  #waiting: WaitingAnswer[] = []
+  #waiting: WaitingResponse[] = []
 
   constructor(options: ControllerLoopOptions) {
     this.#sink = options.sink
@@ -103,33 +103,33 @@ export class ControllerLoop {
     const waiting = this.#waiting
     const queue = this.#queue.splice(0)
     this.#waiting = []
-    for (const answer of waiting) answer.fail()
+    for (const response of waiting) response.fail()
     for (const request of queue) request.fail()
   }
 
   /** Decides at once, or queues the request while too many records are unstored. */
-  submit<Response>(decide: Decide<Response>, { needsProof = false } = {}): Promise<ControllerAnswer<Response>> {
-    const answer = deferred<ControllerAnswer<Response>>()
+  submit<Response>(decide: Decide<Response>, { needsProof = false } = {}): Promise<ControllerResponse<Response>> {
+    const response = deferred<ControllerResponse<Response>>()
     if (this.#head === undefined) {
-      answer.resolve(notController(false))
+      response.resolve(notController(false))
     } else if (this.#queue.length >= this.#maxQueuedRequests) {
-      answer.resolve({ ok: false, reason: 'overloaded', mayBeStored: false })
+      response.resolve({ ok: false, reason: 'overloaded', mayBeStored: false })
     } else {
-      const run = () => this.#run(decide, needsProof, answer)
-      this.#queue.push({ run: this.#probe?.timed(run) ?? run, fail: () => answer.resolve(notController(false)) })
+      const run = () => this.#run(decide, needsProof, response)
+      this.#queue.push({ run: this.#probe?.timed(run) ?? run, fail: () => response.resolve(notController(false)) })
       this.#drain()
     }
-    return answer.promise
+    return response.promise
   }
 
   /** Every entry up to `index`, inclusive, is stored for good, and this node's image has it. */
   onStored(index: number): void {
     if (index <= this.#storedIndex) return
     this.#storedIndex = index
-    const end = this.#waiting.findIndex((answer) => answer.index > index)
-    for (const answer of this.#waiting.splice(0, end === -1 ? this.#waiting.length : end)) {
-      this.#unstoredRecords -= answer.recordCount
-      answer.succeed()
+    const end = this.#waiting.findIndex((response) => response.index > index)
+    for (const response of this.#waiting.splice(0, end === -1 ? this.#waiting.length : end)) {
+      this.#unstoredRecords -= response.recordCount
+      response.succeed()
     }
     this.#drain()
   }
@@ -170,20 +170,20 @@ export class ControllerLoop {
     return true
   }
 
-  #run<Response>(decide: Decide<Response>, needsProof: boolean, answer: Deferred<ControllerAnswer<Response>>): void {
+  #run<Response>(decide: Decide<Response>, needsProof: boolean, result: Deferred<ControllerResponse<Response>>): void {
     assert(this.#head !== undefined, 'an inactive loop has no queue')
     let step: Step<Response>
     try {
       step = plan(this.#head, this.#sink.nextIndex(), decide, needsProof)
     } catch (error) {
-      answer.reject(error)
+      result.reject(error)
       return
     }
     const { response, entries, head, isChange, leaderChanges } = step
     this.#unsent = entries.slice()
     if (!this.#sendUnsent() && this.head === undefined) {
       if (entries.length > 1) this.#leaderChanges.onAbandoned(leaderChanges)
-      answer.resolve(notController(entries.length > 1))
+      result.resolve(notController(entries.length > 1))
       return
     }
     this.#head = head
@@ -191,7 +191,7 @@ export class ControllerLoop {
     const { index } = head
     this.#unsharedRecords += recordCount
     if (index <= this.#storedIndex) {
-      answer.resolve({ ok: true, response, index })
+      result.resolve({ ok: true, response, index })
       return
     }
     this.#unstoredRecords += recordCount
@@ -201,11 +201,11 @@ export class ControllerLoop {
       recordCount,
       succeed: () => {
         this.#leaderChanges.onStored(leaderChanges)
-        answer.resolve({ ok: true, response, index })
+        result.resolve({ ok: true, response, index })
       },
       fail: () => {
         this.#leaderChanges.onAbandoned(leaderChanges)
-        answer.resolve(notController(isChange))
+        result.resolve(notController(isChange))
       },
     })
   }
@@ -216,7 +216,7 @@ interface QueuedRequest {
   fail(): void
 }
 
-interface WaitingAnswer {
+interface WaitingResponse {
   readonly index: number
   /** Its entries, the last of which has `index`. */
   readonly entries: Step<unknown>['entries']

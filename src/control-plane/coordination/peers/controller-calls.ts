@@ -1,10 +1,10 @@
 import { assert, type BrokerId } from '../../../foundation/base/index.ts'
-import type { ControllerAnswer } from '../../controller/index.ts'
+import type { ControllerResponse } from '../../controller/index.ts'
 import { thisRelease } from '../../metadata/index.ts'
 import type { NodeMessages, RpcChannel, RpcNetwork, RpcTarget } from '../../rpc/index.ts'
 import { RpcError } from '../../rpc/index.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
-import { decodeAnswer, decodeRequest, encodeBody } from './controller-codec.ts'
+import { decodeRequest, decodeResponse, encodeBody } from './controller-codec.ts'
 
 export interface ControllerCallsOptions {
   readonly network: RpcNetwork
@@ -34,7 +34,7 @@ export class ControllerCalls {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>> {
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>> {
     const { messages, brokerId, clusterId } = this.#options
     const bytes = messages.controllerRequest.encode({
       kind,
@@ -42,15 +42,15 @@ export class ControllerCalls {
       brokerId,
       body: encodeBody(request),
     })
-    const answer = messages.controllerAnswer.decode(await this.#call(target, bytes, timeoutMs))
-    const { refusal, index, body, release = 0 } = answer
+    const response = messages.controllerResponse.decode(await this.#call(target, bytes, timeoutMs))
+    const { refusal, index, body, release = 0 } = response
     if (refusal !== undefined && refusal !== null) {
       if (refusal.reason === 'CONTROLLER_REFUSAL_REASON_OVERLOADED') {
         return { ok: false, reason: 'overloaded', mayBeStored: false }
       }
       return { ok: false, reason: 'not-controller', mayBeStored: refusal.mayBeStored }
     }
-    return { ok: true, index, release, response: decodeAnswer(body, kind) as ControllerRequests[Kind]['response'] }
+    return { ok: true, index, release, response: decodeResponse(body, kind) as ControllerRequests[Kind]['response'] }
   }
 
   /** Fails the calls in flight. */
@@ -85,7 +85,7 @@ export class ControllerCalls {
 }
 
 /** Handles a remote request with the local `controller`, active or not. Throws `RpcError` for an invalid request. */
-export async function answerController(
+export async function respondAsController(
   bytes: Buffer,
   messages: NodeMessages,
   controller: ControllerChannel,
@@ -99,16 +99,16 @@ export async function answerController(
     )
   }
   const { kind, request } = decodeRequest(message)
-  const answer = await controller.ask(kind, request)
-  if (answer.ok)
-    return messages.controllerAnswer.encode({
-      index: answer.index,
-      body: encodeBody(answer.response),
+  const response = await controller.ask(kind, request)
+  if (response.ok)
+    return messages.controllerResponse.encode({
+      index: response.index,
+      body: encodeBody(response.response),
       release: thisRelease,
     })
-  const isOverloaded = answer.reason === 'overloaded'
-  assert(isOverloaded || answer.reason === 'not-controller', 'a controller refuses for one of two reasons')
+  const isOverloaded = response.reason === 'overloaded'
+  assert(isOverloaded || response.reason === 'not-controller', 'a controller refuses for one of two reasons')
   const reason = isOverloaded ? 'CONTROLLER_REFUSAL_REASON_OVERLOADED' : 'CONTROLLER_REFUSAL_REASON_NOT_CONTROLLER'
-  const refusal = { reason, mayBeStored: answer.mayBeStored } as const
-  return messages.controllerAnswer.encode({ index: 0, body: Buffer.alloc(0), refusal })
+  const refusal = { reason, mayBeStored: response.mayBeStored } as const
+  return messages.controllerResponse.encode({ index: 0, body: Buffer.alloc(0), refusal })
 }

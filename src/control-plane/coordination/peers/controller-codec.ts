@@ -25,8 +25,8 @@ export function decodeRequest({ kind, body }: ControllerRequest): {
   return { kind, request: request as ControllerRequests[ControllerRequestKind]['request'] }
 }
 
-/** Decodes a controller's answer, which is trusted and not validated. Throws `RpcError` ('invalid-message'). */
-export function decodeAnswer(body: Uint8Array, kind: string): unknown {
+/** Decodes a controller's response, which is trusted and not validated. Throws `RpcError` ('invalid-message'). */
+export function decodeResponse(body: Uint8Array, kind: string): unknown {
   return unpack(body, kind)
 }
 

@@ -50,13 +50,13 @@ export class HostClusterCheck {
   /** Only a starting node gives way to a second rescue. One that runs may have taken writes, and added voters. */
   async #isConfirmed(isStarting = false): Promise<boolean> {
     const { own, targets, directory, signal } = this.#options
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       targets.map(async (target) => ({
         target,
         ...(await describeNode(this.#options, target, own.nodeId, this.#timeout)),
       })),
     )
-    const others = answers.filter(({ description }) => description?.incarnationId !== own.incarnationId)
+    const others = responses.filter(({ description }) => description?.incarnationId !== own.incarnationId)
     for (const { description } of isStarting ? others : []) {
       if (description?.clusterId !== own.clusterId || !isOfOtherRescue(description, own)) continue
       throw new CoordinationError(

@@ -15,7 +15,7 @@ export interface NodeServerOptions {
   readonly accepted: AcceptedStreams
   /** `caller.clusterId` is empty unless a node with data of that cluster looks for its controllers. */
   readonly describe: (caller: { readonly clusterId: string; readonly nodeId?: number }) => NodeDescription
-  /** Handles an encoded `ControllerRequest` and returns the encoded `ControllerAnswer`. Throws `RpcError`. */
+  /** Handles an encoded `ControllerRequest` and returns the encoded `ControllerResponse`. Throws `RpcError`. */
   readonly ask: (request: Buffer) => Promise<Uint8Array>
 }
 

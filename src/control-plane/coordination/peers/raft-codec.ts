@@ -29,25 +29,25 @@ export function fromWire(wire: RaftMessage): Message {
     case 'preVote':
     case 'vote':
       return { ...envelope, type: wire.body, ...lastOf(wire[wire.body]!), isTransfer: wire[wire.body]!.isTransfer }
-    case 'preVoteAnswer':
-    case 'voteAnswer':
+    case 'preVoteResponse':
+    case 'voteResponse':
       return { ...envelope, type: wire.body, granted: wire[wire.body]!.granted }
     case 'append':
       return { ...envelope, type: 'append', ...appendFrom(wire.append!) }
-    case 'appendAnswer':
-      return { ...envelope, type: 'appendAnswer', ...appendAnswerFrom(wire.appendAnswer!) }
+    case 'appendResponse':
+      return { ...envelope, type: 'appendResponse', ...appendResponseFrom(wire.appendResponse!) }
     case 'heartbeat':
       return { ...envelope, type: 'heartbeat', ...heartbeatFrom(wire.heartbeat!) }
-    case 'heartbeatAnswer':
-      return { ...envelope, type: 'heartbeatAnswer', ...heartbeatAnswerFrom(wire.heartbeatAnswer!) }
+    case 'heartbeatResponse':
+      return { ...envelope, type: 'heartbeatResponse', ...heartbeatResponseFrom(wire.heartbeatResponse!) }
     case 'snapshotChunk':
       return { ...envelope, type: 'snapshotChunk', ...chunkFrom(wire.snapshotChunk!) }
-    case 'snapshotChunkAnswer':
+    case 'snapshotChunkResponse':
       return {
         ...envelope,
-        type: 'snapshotChunkAnswer',
-        index: index(wire.snapshotChunkAnswer!.index, 'index'),
-        nextOffset: natural(wire.snapshotChunkAnswer!.nextOffset, 'next_offset'),
+        type: 'snapshotChunkResponse',
+        index: index(wire.snapshotChunkResponse!.index, 'index'),
+        nextOffset: natural(wire.snapshotChunkResponse!.nextOffset, 'next_offset'),
       }
     case 'timeoutNow':
       return { ...envelope, type: 'timeoutNow', ...lastOf(wire.timeoutNow!) }
@@ -70,8 +70,8 @@ function bodyOf(message: Message): Omit<RaftMessage, 'from' | 'fromDirectoryId' 
     case 'preVote':
     case 'vote':
       return { [message.type]: pick(message, ['lastIndex', 'lastTerm', 'isTransfer']) }
-    case 'preVoteAnswer':
-    case 'voteAnswer':
+    case 'preVoteResponse':
+    case 'voteResponse':
       return { [message.type]: { granted: message.granted } }
     case 'append':
       return {
@@ -80,16 +80,16 @@ function bodyOf(message: Message): Omit<RaftMessage, 'from' | 'fromDirectoryId' 
           entries: message.entries.map(entryToWire),
         },
       }
-    case 'appendAnswer':
-      return { appendAnswer: pick(message, ['index', 'rejection', 'isDiverged']) }
+    case 'appendResponse':
+      return { appendResponse: pick(message, ['index', 'rejection', 'isDiverged']) }
     case 'heartbeat':
       return { heartbeat: pick(message, ['commitIndex', 'commitTerm', 'isDiverged']) }
-    case 'heartbeatAnswer':
-      return { heartbeatAnswer: pick(message, ['isWriting']) }
+    case 'heartbeatResponse':
+      return { heartbeatResponse: pick(message, ['isWriting']) }
     case 'snapshotChunk':
       return { snapshotChunk: { ...pick(message, ['offset', 'data', 'crc']), header: headerToWire(message.header) } }
-    case 'snapshotChunkAnswer':
-      return { snapshotChunkAnswer: pick(message, ['index', 'nextOffset']) }
+    case 'snapshotChunkResponse':
+      return { snapshotChunkResponse: pick(message, ['index', 'nextOffset']) }
     case 'timeoutNow':
       return { timeoutNow: pick(message, ['lastIndex', 'lastTerm']) }
     case 'follow':
@@ -146,7 +146,7 @@ function entryFrom(wire: RaftEntry, at: number): Entry {
   return { index: index(at, 'index'), term: natural(wire.term, 'term') as Term, type, data: ownCopy(wire.data) }
 }
 
-function appendAnswerFrom({ index: at, rejection, isDiverged }: RaftBodies['appendAnswer']) {
+function appendResponseFrom({ index: at, rejection, isDiverged }: RaftBodies['appendResponse']) {
   if (rejection === undefined || rejection === null) return { index: index(at, 'index'), rejection: null }
   const { hintIndex, hintTerm } = rejection
   return {
@@ -164,7 +164,7 @@ function heartbeatFrom(wire: RaftBodies['heartbeat']) {
   }
 }
 
-function heartbeatAnswerFrom(wire: RaftBodies['heartbeatAnswer']) {
+function heartbeatResponseFrom(wire: RaftBodies['heartbeatResponse']) {
   return wire.isWriting ? { isWriting: true } : {}
 }
 

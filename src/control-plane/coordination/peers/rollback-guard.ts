@@ -14,7 +14,7 @@ interface LogEnd {
   readonly lastIndex: number
 }
 
-const electionTypes: ReadonlySet<Message['type']> = new Set(['preVote', 'vote', 'preVoteAnswer', 'voteAnswer'])
+const electionTypes: ReadonlySet<Message['type']> = new Set(['preVote', 'vote', 'preVoteResponse', 'voteResponse'])
 
 /**
  * Keeps a voter that was restored from a copy from electing a lagging voter: the two would drop committed entries.
@@ -45,7 +45,7 @@ export class RollbackGuard {
 
   /** False if an incoming message must be dropped. `reachedIndex` is from its sender's `onSend`. */
   admits(message: Message, reachedIndex: number): boolean {
-    if (message.type === 'heartbeat' || message.type === 'heartbeatAnswer') {
+    if (message.type === 'heartbeat' || message.type === 'heartbeatResponse') {
       // The index may have come from a diverged voter, and must not outlast it.
       this.#reachedIndex = 0
       this.#ends.clear()

@@ -213,19 +213,19 @@ function inferOwnAddress(
   options: FormationOptions,
 ): VoterAddress | undefined {
   const { own } = options
-  const answers = found.filter(({ voterAddress }) => voterAddress !== assumed)
+  const responses = found.filter(({ voterAddress }) => voterAddress !== assumed)
   if (own === undefined) return undefined
   // With controller.quorum.voters, the id tells the address.
-  const known = answers.find((each) => isOwn(each, options))
+  const known = responses.find((each) => isOwn(each, options))
   if (known !== undefined)
     return assumed === undefined && known.description === undefined ? known.voterAddress : undefined
   if (assumed !== undefined) return assumed
-  const silent = answers.filter(
+  const silent = responses.filter(
     ({ voterAddress, description }) => voterAddress.id === undefined && description === undefined,
   )
   const advertised = silent.find(({ voterAddress }) => own.advertises(voterAddress.target))
   const ownList = listOf(options.voterAddresses.map(nameOf))
-  const isReached = answers.some(
+  const isReached = responses.some(
     ({ description }) =>
       description && listOf(description.bootstrapServers) === ownList && own.wasAskedBy(description.nodeId),
   )

@@ -1,7 +1,7 @@
 import { assert, type BrokerId, errorOf } from '../../../foundation/base/index.ts'
 import type { Clock, MemoryLimits, Random, Timers } from '../../../foundation/platform/index.ts'
 import type { Logger, Metrics } from '../../../foundation/telemetry/index.ts'
-import type { ConfigRules, ControllerAnswer, ControllerSettings, RecordSink } from '../../controller/index.ts'
+import type { ConfigRules, ControllerResponse, ControllerSettings, RecordSink } from '../../controller/index.ts'
 import {
   ActiveController,
   ControllerActivation,
@@ -32,7 +32,7 @@ export interface RemoteControllers {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
 }
 
 export interface LocalQuorumOptions {
@@ -88,7 +88,7 @@ export interface CommitListener {
 /**
  * The local member of the metadata quorum: Raft, the controller, sessions, timers and snapshots. They share an event
  * loop, so a decision gets its index at once. A committed entry is handled in this order: image and delta, the
- * listener, the active controller's answers, requests that waited for the image.
+ * listener, the active controller's responses, requests that waited for the image.
  */
 export class LocalQuorum implements MetadataQuorum {
   readonly #options: LocalQuorumOptions
@@ -259,7 +259,7 @@ export class LocalQuorum implements MetadataQuorum {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>> {
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>> {
     const { brokerId, remote } = this.#options
     if (controller === brokerId || remote === undefined) return await this.#leader.ask(kind, request)
     try {

@@ -1,5 +1,5 @@
 import type { BrokerId } from '../../../foundation/base/index.ts'
-import type { ActiveController, ControllerAnswer } from '../../controller/index.ts'
+import type { ActiveController, ControllerResponse } from '../../controller/index.ts'
 import { type RescueNote, rescueNoteOf, withoutRescueRoles } from '../../metadata/index.ts'
 import type { MemberState, MembershipResult, NodeId, RaftNode, Voter } from '../../raft/index.ts'
 import type {
@@ -13,8 +13,8 @@ import type {
 } from '../controller-channel.ts'
 
 type Raft = Pick<RaftNode, 'describe' | 'addVoter' | 'updateVoter' | 'removeVoter'>
-type Answer<Kind extends ControllerRequestKind> = Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
-type Handler<Kind extends ControllerRequestKind> = (request: ControllerRequests[Kind]['request']) => Answer<Kind>
+type ResponseTo<Kind extends ControllerRequestKind> = Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
+type Handler<Kind extends ControllerRequestKind> = (request: ControllerRequests[Kind]['request']) => ResponseTo<Kind>
 type Handlers = { readonly [Kind in keyof QuorumRequests]: Handler<Kind> }
 
 /** Resolves with the reason why this voter does not respond at `endpoint`, or with undefined if it does. */
@@ -45,11 +45,11 @@ export class LeaderChannel implements ControllerChannel {
         if (refusal !== undefined) return refusal
         const result = await this.#raft.addVoter(voter, { timeoutMs })
         const isDone = !result.ok && result.reason === 'duplicate-voter' && this.#hasVoteAgain(voter)
-        return isDone ? { ok: true, index: 0, response: { ok: true } } : answerOf(result)
+        return isDone ? { ok: true, index: 0, response: { ok: true } } : responseOf(result)
       },
       updateVoter: async ({ id, directoryId, endpoint, timeoutMs }) => {
         const voter = { id: id as number as NodeId, directoryId, endpoint }
-        return (await this.#endpointRefusal(voter)) ?? answerOf(await this.#raft.updateVoter(voter, { timeoutMs }))
+        return (await this.#endpointRefusal(voter)) ?? responseOf(await this.#raft.updateVoter(voter, { timeoutMs }))
       },
       removeVoter: async ({ id, directoryId, timeoutMs }) => {
         const refusal = this.#removalRefusal(id)
@@ -61,16 +61,18 @@ export class LeaderChannel implements ControllerChannel {
           }))
           if (!ended.ok || !this.#raft.describe()?.voters.some((voter) => (voter.id as number) === id)) return ended
         }
-        return answerOf(await this.#raft.removeVoter({ id: id as number as NodeId, directoryId }, { timeoutMs }))
+        return responseOf(await this.#raft.removeVoter({ id: id as number as NodeId, directoryId }, { timeoutMs }))
       },
     }
   }
 
-  ask<Kind extends ControllerRequestKind>(kind: Kind, request: ControllerRequests[Kind]['request']): Answer<Kind> {
+  ask<Kind extends ControllerRequestKind>(kind: Kind, request: ControllerRequests[Kind]['request']): ResponseTo<Kind> {
     // The two handler tables together cover every kind, but the compiler cannot see that.
     const handler = (this.#handlers as { readonly [Each in Kind]?: Handler<Each> })[kind]
     if (handler !== undefined) return handler(request)
-    const decide = this.#controller as { ask(kind: Kind, request: ControllerRequests[Kind]['request']): Answer<Kind> }
+    const decide = this.#controller as {
+      ask(kind: Kind, request: ControllerRequests[Kind]['request']): ResponseTo<Kind>
+    }
     return decide.ask(kind, request)
   }
 
@@ -91,7 +93,7 @@ export class LeaderChannel implements ControllerChannel {
    */
   async #endpointRefusal(
     voter: Parameters<EndpointCheck>[0],
-  ): Promise<ControllerAnswer<ChangeVotersResult> | undefined> {
+  ): Promise<ControllerResponse<ChangeVotersResult> | undefined> {
     const { voters = [], observers = [] } = this.#raft.describe() ?? {}
     const known = [...voters, ...observers].find(
       ({ id, directoryId }) => id === voter.id && directoryId === voter.directoryId,
@@ -113,7 +115,7 @@ export class LeaderChannel implements ControllerChannel {
     return { ok: false, reason: 'too-few-heard', message }
   }
 
-  #describe(): ControllerAnswer<QuorumFacts> {
+  #describe(): ControllerResponse<QuorumFacts> {
     const quorum = this.#raft.describe()
     if (quorum === undefined) return notLeader
     const { leaderId, term, commitIndex, voters, observers } = quorum
@@ -129,7 +131,7 @@ export class LeaderChannel implements ControllerChannel {
     })
     return {
       ok: true,
-      index: 0, // the answer does not depend on any metadata entry
+      index: 0, // the response does not depend on any metadata entry
       response: {
         leaderId: leaderId as number as BrokerId,
         term,
@@ -141,7 +143,7 @@ export class LeaderChannel implements ControllerChannel {
   }
 }
 
-function answerOf(result: MembershipResult): ControllerAnswer<ChangeVotersResult> {
+function responseOf(result: MembershipResult): ControllerResponse<ChangeVotersResult> {
   if (result.ok) return { ok: true, index: result.index, response: { ok: true } }
   const { reason } = result
   switch (reason) {

@@ -62,9 +62,9 @@ export class RescueFollowUp {
     const endpoint = loop.head && formerVoterEndpoint(loop.head, id)
     if (observer === undefined || endpoint === undefined) return
     const { directoryId } = observer
-    const answer = await leader.ask('addVoter', { id, directoryId, endpoint, timeoutMs: changeTimeoutMs })
-    if (!answer.ok) return
-    const { response } = answer
+    const result = await leader.ask('addVoter', { id, directoryId, endpoint, timeoutMs: changeTimeoutMs })
+    if (!result.ok) return
+    const { response } = result
     if (response.ok) return logger.info({ voterId: id, directoryId }, 'former voter has its vote again')
     const key = `${id} ${response.reason}`
     if (!this.#logged.has(key)) logger.warn({ voterId: id, reason: response.message }, 'former voter has no vote yet')

@@ -31,7 +31,7 @@ export interface ControlCalls {
   stop(): Promise<void>
 }
 
-/** A controller request. `request` and its answer are plain data, as in `ControllerRequests`. */
+/** A controller request. `request` and its response are plain data, as in `ControllerRequests`. */
 interface SentRequest {
   readonly controller: BrokerId
   readonly kind: ControllerRequestKind

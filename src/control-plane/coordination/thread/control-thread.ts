@@ -1,7 +1,7 @@
 import { assert, type BrokerId, errorOf, type Remote, type Uuid } from '../../../foundation/base/index.ts'
 import { type Thread, ThreadChannel, type Threads } from '../../../foundation/platform/index.ts'
 import type { Logger, MetricValues } from '../../../foundation/telemetry/index.ts'
-import type { ControllerAnswer } from '../../controller/index.ts'
+import type { ControllerResponse } from '../../controller/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
 import type { ControlConfig, ControlPlane, NodeFolders } from '../control-plane.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
@@ -140,9 +140,9 @@ class ThreadQuorum implements MetadataQuorum {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>> {
-    type Answer = Promise<ControllerAnswer<ControllerRequests[Kind]['response']>>
-    return this.#control.call('ask', { controller, kind, request, timeoutMs }) as Answer
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>> {
+    type ResponseTo = Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
+    return this.#control.call('ask', { controller, kind, request, timeoutMs }) as ResponseTo
   }
 
   waitForRoom(): void {

@@ -64,16 +64,16 @@ export class AdminZnodes {
     const { controller } = this.#options
     const { partitions } = parseReassignments(paths.reassignments, request)
     if (request.stat.mzxid !== this.#begunMzxid) {
-      const answer = await controller.ask('alterPartitionReassignments', {
+      const response = await controller.ask('alterPartitionReassignments', {
         requests: partitions,
         allowReplicationFactorChange: true,
       })
-      if (!answer.ok) return false
+      if (!response.ok) return false
       this.#begunMzxid = request.stat.mzxid
-      for (const [i, result] of answer.response.entries()) {
+      for (const [i, result] of response.response.entries()) {
         if (!result.ok) this.#logRefusal(paths.reassignments, partitions[i]!, result.message)
       }
-      const begun = partitions.filter((_, i) => answer.response[i]!.ok)
+      const begun = partitions.filter((_, i) => response.response[i]!.ok)
       this.#logChanges(paths.reassignments, 'reassignment changed', begun, ({ replicas }) => ({ replicas }))
     }
     const ongoing = await controller.ask('listPartitionReassignments', { partitions })
@@ -82,14 +82,14 @@ export class AdminZnodes {
 
   async #elect(request: Request): Promise<boolean> {
     const { partitions } = parsePreferredElection(paths.preferredElection, request)
-    const answer = await this.#options.controller.ask('electLeaders', { electionType: 'preferred', partitions })
-    for (const result of answer.ok ? answer.response : []) {
+    const response = await this.#options.controller.ask('electLeaders', { electionType: 'preferred', partitions })
+    for (const result of response.ok ? response.response : []) {
       if (!result.ok && result.reason !== 'election-not-needed')
         this.#logRefusal(paths.preferredElection, result, result.message)
     }
-    const elected = answer.ok ? answer.response.filter(({ ok }) => ok) : []
+    const elected = response.ok ? response.response.filter(({ ok }) => ok) : []
     this.#logChanges(paths.preferredElection, 'leader elected on request', elected, () => ({ election: 'preferred' }))
-    return answer.ok
+    return response.ok
   }
 
   /** ZooKeeper does not tell who wrote a znode, so the line has the znode's path. */

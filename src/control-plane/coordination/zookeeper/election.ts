@@ -107,7 +107,7 @@ export class Election {
     }
     this.#announce(undefined)
     if (!isCandidate() || this.#isStopped) return
-    // A znode that names this broker is from an earlier session, or from a win whose answer was lost (KAFKA-13407).
+    // A znode that names this broker is from an earlier session, or from a win whose response was lost (KAFKA-13407).
     await this.#elect(
       parseControllerEpoch(paths.controllerEpoch, epoch) + 1,
       epoch?.stat.version ?? 0,

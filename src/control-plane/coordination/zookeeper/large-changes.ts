@@ -1,4 +1,4 @@
-import type { ActiveController, ControllerAnswer } from '../../controller/index.ts'
+import type { ActiveController, ControllerResponse } from '../../controller/index.ts'
 import { MetadataDeltaBuilder } from '../../metadata/index.ts'
 import type { ControllerRequests } from '../controller-channel.ts'
 import { ZooKeeperError } from './client/session.ts'
@@ -17,7 +17,7 @@ export async function askIfStorable<Kind extends GrowingKind>(
   limit: RequestLimit,
   kind: Kind,
   request: ControllerRequests[Kind]['request'],
-): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>> {
+): Promise<ControllerResponse<ControllerRequests[Kind]['response']>> {
   const group = largestGroup(active, kind, request)
   try {
     if (await limit.admits(sizeOf(group))) return await active.ask(kind, request as never)

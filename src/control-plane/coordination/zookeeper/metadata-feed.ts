@@ -83,10 +83,10 @@ export async function followFeed(target: RpcTarget, signal: AbortSignal, options
     try {
       for (;;) {
         const request = messages.followRequest.encode({ clusterId, afterIndex: appliedIndex() })
-        const answer = await channel.call('Follow', request, callTimeoutMs)
+        const response = await channel.call('Follow', request, callTimeoutMs)
         if (signal.aborted) return
         isReported = false
-        onUpdate(messages.metadataUpdate.decode(answer))
+        onUpdate(messages.metadataUpdate.decode(response))
       }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error

@@ -7,7 +7,7 @@ import { paths } from './znodes.ts'
 const maxBytes = 950_000
 /** Every ensemble takes this much. */
 const safeBytes = 8192
-/** Covers an operation's header and ACL, and its `Stat` in the answer. */
+/** Covers an operation's header and ACL, and its `Stat` in the response. */
 const overheadBytes = 96
 /** A connection is lost for other reasons too, but hardly so often, and only for the large request. */
 const probeCount = 3

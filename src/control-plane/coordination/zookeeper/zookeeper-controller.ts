@@ -15,7 +15,7 @@ import {
   type BrokerRun,
   type ConfigRules,
   ControllerActivation,
-  type ControllerAnswer,
+  type ControllerResponse,
   type ControllerSettings,
   causeOfFence,
   electMissingLeaders,
@@ -75,12 +75,12 @@ interface ControllerListener {
   onError(error: unknown): void
 }
 
-type Answer<Kind extends ControllerRequestKind> = ControllerAnswer<ControllerRequests[Kind]['response']>
+type ResponseTo<Kind extends ControllerRequestKind> = ControllerResponse<ControllerRequests[Kind]['response']>
 type Overrides = {
   readonly [Kind in ControllerRequestKind]?: (
     request: ControllerRequests[Kind]['request'],
     active: ActiveController,
-  ) => Answer<Kind> | Promise<Answer<Kind>>
+  ) => ResponseTo<Kind> | Promise<ResponseTo<Kind>>
 }
 
 export const notController = { ok: false, reason: 'not-controller', mayBeStored: false } as const
@@ -124,26 +124,26 @@ export class ZooKeeperController implements ControllerChannel {
     updateFeatures: (request, active) => {
       const levelOf = (feature: string) => active.loop.head?.features.get(feature) ?? 0
       const changes = request.updates.filter(({ feature, level }) => levelOf(feature) !== level)
-      if (changes.length === 0) return answered({ ok: true })
+      if (changes.length === 0) return responseOf({ ok: true })
       const changed = changes.find(
         ({ feature, level }) => feature !== scheduleVersion.feature || level !== scheduleVersion.jobIds,
       )
       if (changed === undefined) return active.ask('updateFeatures', request)
       const message = 'Feature levels are fixed with coordination=zookeeper'
-      return answered({ ok: false, feature: changed.feature, reason: 'invalid-update-version', message })
+      return responseOf({ ok: false, feature: changed.feature, reason: 'invalid-update-version', message })
     },
     describeQuorum: () =>
-      answered({
+      responseOf({
         leaderId: this.#options.brokerId,
         term: this.#mandate.controllerEpoch,
         highWatermark: 0,
         voters: [],
         observers: [],
       }),
-    registerController: () => answered({ ok: false, reason: 'unsupported-version', message: noVoters.message }),
-    addVoter: () => answered(noVoters),
-    updateVoter: () => answered(noVoters),
-    removeVoter: () => answered(noVoters),
+    registerController: () => responseOf({ ok: false, reason: 'unsupported-version', message: noVoters.message }),
+    addVoter: () => responseOf(noVoters),
+    updateVoter: () => responseOf(noVoters),
+    removeVoter: () => responseOf(noVoters),
   }
 
   constructor(mandate: Mandate, options: ZooKeeperControllerOptions, listener: ControllerListener) {
@@ -187,7 +187,7 @@ export class ZooKeeperController implements ControllerChannel {
   async ask<Kind extends ControllerRequestKind>(
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
-  ): Promise<Answer<Kind>> {
+  ): Promise<ResponseTo<Kind>> {
     const active = this.#active
     if (active === undefined || this.#mandate.session.state !== 'connected') return notController
     const override: Overrides[Kind] = this.#overrides[kind]
@@ -313,6 +313,6 @@ const noVoters = {
   message: 'A cluster with coordination=zookeeper has no voters',
 } as const
 
-function answered<const Response>(response: Response): ControllerAnswer<Response> {
+function responseOf<const Response>(response: Response): ControllerResponse<Response> {
   return { ok: true, index: 0, response }
 }

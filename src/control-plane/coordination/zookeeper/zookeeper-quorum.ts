@@ -1,7 +1,7 @@
 import { assert, type BrokerId, deferred, errorOf, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
 import {
   type BrokerRegistration,
-  type ControllerAnswer,
+  type ControllerResponse,
   declareElectionMetrics,
   isActive,
 } from '../../controller/index.ts'
@@ -10,7 +10,7 @@ import { type MetadataUpdate, type NodeMessages, RpcError, type RpcNetwork, type
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import { MetadataLoader } from '../metadata-loader.ts'
 import type { MetadataQuorum, QuorumListener, QuorumState } from '../metadata-quorum.ts'
-import { answerController, ControllerCalls } from '../peers/controller-calls.ts'
+import { ControllerCalls, respondAsController } from '../peers/controller-calls.ts'
 import { ZooKeeperError, type ZooKeeperSession } from './client/session.ts'
 import { Election } from './election.ts'
 import type { Ensemble, JoiningBroker } from './ensemble.ts'
@@ -109,7 +109,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     timeoutMs: number,
-  ): Promise<ControllerAnswer<ControllerRequests[Kind]['response']>> {
+  ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>> {
     if (this.#known?.brokerId !== controller) return notController
     if (this.#local !== undefined) return await this.#local.ask(kind, request)
     try {
@@ -121,9 +121,9 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   }
 
   /** Answers another broker's call. Throws `RpcError`. */
-  async answer(method: 'Ask' | 'Follow', bytes: Buffer): Promise<Uint8Array> {
+  async respond(method: 'Ask' | 'Follow', bytes: Buffer): Promise<Uint8Array> {
     const { messages, clusterId } = this.#options
-    if (method === 'Ask') return await answerController(bytes, messages, this.#local ?? refusing, clusterId)
+    if (method === 'Ask') return await respondAsController(bytes, messages, this.#local ?? refusing, clusterId)
     const request = messages.followRequest.decode(bytes)
     if (request.clusterId !== clusterId) throw new RpcError('refused-by-peer', 'This broker belongs to another cluster')
     if (this.#local === undefined) throw new RpcError('not-controller', 'This broker is not the controller')

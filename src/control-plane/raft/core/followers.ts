@@ -5,7 +5,7 @@
  * A new leader does not know where a follower's log agrees with its own. Say that the leader has 100 entries, and the follower
  * 60. The leader first probes: it sends one append after entry 100, and waits. The follower rejects it, with the hint that its
  * log ends at 60. The next probe, after entry 60, is accepted. From then on the leader sends appends without waiting for their
- * answers, up to the limits of `Inflights`. If entry 61 has been compacted, the leader sends its snapshot instead, one chunk at
+ * responses, up to the limits of `Inflights`. If entry 61 has been compacted, the leader sends its snapshot instead, one chunk at
  * a time.
  *
  * Textbook Raft trusts that a follower never loses what it has acknowledged, and that equal index and term mean equal entries.
@@ -25,13 +25,13 @@ import { hasVoter } from './membership.ts'
 import { Inflights, Progress, type ProgressView } from './progress.ts'
 import { majority } from './quorum.ts'
 import type {
-  AppendAnswerMessage,
+  AppendResponseMessage,
   LogIndex,
   Message,
   NodeId,
   RaftConfig,
   Snapshot,
-  SnapshotChunkAnswerMessage,
+  SnapshotChunkResponseMessage,
   SnapshotHeader,
   Term,
   Voter,
@@ -220,14 +220,14 @@ export class Followers {
     return true
   }
 
-  onRejected({ from, index, rejection }: AppendAnswerMessage, progress: Progress): void {
+  onRejected({ from, index, rejection }: AppendResponseMessage, progress: Progress): void {
     assert(rejection !== null, 'a refusal says where the logs may agree')
     let { hintIndex } = rejection
     if (rejection.hintTerm !== 0) hintIndex = this.#log.findConflictByTerm(hintIndex, rejection.hintTerm).index
     if (!progress.maybeDecreaseTo(index, hintIndex)) return
     if (progress.state === 'replicate') progress.becomeProbe()
     else if (progress.nextIndex > index) {
-      // The follower lacks entries it acknowledged, as after a rollback of its disk. The next heartbeat answer probes anew.
+      // The follower lacks entries it acknowledged, as after a rollback of its disk. The next heartbeat response probes anew.
       this.add(from, progress.directoryId, (hintIndex + 1) as LogIndex)
       return
     }
@@ -246,8 +246,8 @@ export class Followers {
     send(from, { type: 'heartbeat', commitIndex: 0 as LogIndex, commitTerm: 0 as Term, isDiverged: true })
   }
 
-  /** Records that the follower has all entries up to `index`. Returns false for a stale answer. */
-  onAccepted({ index }: AppendAnswerMessage, progress: Progress): boolean {
+  /** Records that the follower has all entries up to `index`. Returns false for a stale response. */
+  onAccepted({ index }: AppendResponseMessage, progress: Progress): boolean {
     progress.isDiverged = false
     const isNews = progress.maybeUpdate(index)
     this.#noteCaughtUp(progress)
@@ -259,7 +259,7 @@ export class Followers {
   }
 
   /** Sends the follower any entries it lacks. */
-  onHeartbeatAnswered(from: NodeId, progress: Progress): void {
+  onHeartbeatResponse(from: NodeId, progress: Progress): void {
     this.#noteCaughtUp(progress)
     // Send even an empty append: if all messages in flight were lost, its rejection restarts replication.
     if (progress.matchIndex < this.#log.lastIndex || progress.state === 'probe') {
@@ -280,7 +280,7 @@ export class Followers {
   // ---- the snapshot ----
 
   #sendSnapshot(to: NodeId, progress: Progress): boolean {
-    // Skip a silent follower. Its next heartbeat answer triggers another attempt.
+    // Skip a silent follower. Its next heartbeat response triggers another attempt.
     if (!this.isHeard(progress)) return false
     const { snapshot } = this.#log
     assert(snapshot.index > 0, 'what is compacted is in a snapshot')
@@ -308,7 +308,7 @@ export class Followers {
     }
   }
 
-  onChunkAnswered({ from, index, nextOffset }: SnapshotChunkAnswerMessage, progress: Progress): void {
+  onChunkResponse({ from, index, nextOffset }: SnapshotChunkResponseMessage, progress: Progress): void {
     const { transfer } = progress
     if (transfer === undefined || transfer.header.index !== index) return
     // An unchanged offset means a duplicate (must not start a second stream) or a damaged chunk (the timer resends).

@@ -77,8 +77,8 @@ export interface SnapshotTransfer {
 /**
  * The leader's replication state for one voter or observer. States:
  *
- *  - `probe`: where the logs agree isn't known; one append at a time, then wait for its answer (or a heartbeat's).
- *  - `replicate`: known; appends are sent ahead of their answers, up to the inflight bounds. Left on a rejection.
+ *  - `probe`: where the logs agree isn't known; one append at a time, then wait for its response (or a heartbeat's).
+ *  - `replicate`: known; appends are sent ahead of their responses, up to the inflight bounds. Left on a rejection.
  *  - `snapshot`: what it needs is compacted; the snapshot is sent in chunks, and nothing else until it is there.
  *
  * Always `matchIndex < nextIndex`.
@@ -89,9 +89,9 @@ export class Progress {
   matchIndex = 0 as LogIndex
   /** First entry to send next. */
   nextIndex: LogIndex
-  /** No append until an answer of any kind comes. */
+  /** No append until a response of any kind comes. */
   isPaused: boolean = false
-  /** Its last answer showed that its log contradicts the leader's. */
+  /** Its last response showed that its log contradicts the leader's. */
   isDiverged: boolean = false
   /** The follower's disk. The same node id with another disk is a new follower. */
   readonly directoryId: Uuid

@@ -47,8 +47,8 @@ import type { Progress, ProgressView } from './progress.ts'
 import { majority, reachedByMajority, tally } from './quorum.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import type {
-  AppendAnswerMessage,
   AppendMessage,
+  AppendResponseMessage,
   Entry,
   HardState,
   LogIndex,
@@ -61,8 +61,8 @@ import type {
   Ready,
   Role,
   Snapshot,
-  SnapshotChunkAnswerMessage,
   SnapshotChunkMessage,
+  SnapshotChunkResponseMessage,
   SoftState,
   Term,
   VoteMessage,
@@ -133,12 +133,12 @@ export class RaftCore {
   #forgotten: { readonly leader: NodeId; readonly term: Term } | undefined
   #quickCampaignsLeft = 0
   #hintsBelievedFromTick = 0
-  /** Answers to the present campaign, the own one included. */
+  /** Responses to the present campaign, the own one included. */
   readonly #votes = new Map<NodeId, boolean>()
-  /** Pre-candidate only: the answers to its campaign in the present term, which has timed out. */
+  /** Pre-candidate only: the responses to its campaign in the present term, which has timed out. */
   #lateVotes: Map<NodeId, boolean> | undefined
   /** Campaigns since the last leader that timed out before a majority had answered. A split vote doesn't count. */
-  #unansweredCampaigns = 0
+  #campaignsWithoutResponse = 0
   /** When the last campaign asked for votes, and when it was won. */
   readonly #campaign = { beganTick: 0, wonTick: 0 }
   readonly #followers: Followers
@@ -343,7 +343,7 @@ export class RaftCore {
     // The last pre-vote had no result. All voters in this node's log may have been replaced while the node was down.
     if (this.#role === 'preCandidate') this.#askForLog(this.#contacts.filter((id) => !this.#isVoterId(id)))
     if (this.#role === 'candidate') {
-      if (this.#votes.size < majority(this.membership.voters.length)) this.#unansweredCampaigns++
+      if (this.#votes.size < majority(this.membership.voters.length)) this.#campaignsWithoutResponse++
       this.#lateVotes = new Map(this.#votes)
     }
     this.#setRole('preCandidate', null, this.#leaderId === null ? 'no-leader' : 'leader-silent')
@@ -441,7 +441,7 @@ export class RaftCore {
     this.#campaign.wonTick = this.#ticks
     this.#votes.clear()
     this.#lateVotes = undefined
-    this.#unansweredCampaigns = 0
+    this.#campaignsWithoutResponse = 0
     this.#forgotten = undefined
     this.#quickCampaignsLeft = 0
     this.#heartbeatElapsed = 0
@@ -472,7 +472,7 @@ export class RaftCore {
       this.#electionTimer.timeoutTicks = 1 + random.int(quickCampaignTicks)
     }
     if (this.#role === 'candidate')
-      this.#electionTimer.timeoutTicks <<= Math.min(this.#unansweredCampaigns, maxTimeoutDoublings)
+      this.#electionTimer.timeoutTicks <<= Math.min(this.#campaignsWithoutResponse, maxTimeoutDoublings)
   }
 
   #countVote(voter: NodeId, directoryId: Uuid, granted: boolean): void {
@@ -510,7 +510,7 @@ export class RaftCore {
     if (message.term > this.#term) {
       if (!this.#enterHigherTerm(message)) return
     } else if (message.term < this.#term) {
-      this.#answerLowerTerm(message)
+      this.#respondToLowerTerm(message)
       return
     }
     switch (message.type) {
@@ -518,13 +518,13 @@ export class RaftCore {
       case 'vote':
         this.#handleVoteRequest(message)
         break
-      case 'preVoteAnswer':
+      case 'preVoteResponse':
         // A grant names the term of the campaign; one for an earlier campaign must not count.
         if (this.#role === 'preCandidate' && (!message.granted || message.term === this.#term + 1)) {
           this.#countVote(message.from, message.fromDirectoryId, message.granted)
         }
         break
-      case 'voteAnswer':
+      case 'voteResponse':
         if (this.#role === 'candidate') this.#countVote(message.from, message.fromDirectoryId, message.granted)
         else this.#countLateVote(message.from, message.fromDirectoryId, message.granted)
         break
@@ -540,7 +540,7 @@ export class RaftCore {
           this.#log.commitTo(message.commitIndex)
           this.#snapshotReceiver.dropUpTo(this.#log.commitIndex)
         }
-        this.#send(message.from, { type: 'heartbeatAnswer' })
+        this.#send(message.from, { type: 'heartbeatResponse' })
         break
       case 'snapshotChunk':
         this.#heardFromLeader(message.from)
@@ -552,14 +552,14 @@ export class RaftCore {
           this.#becomeCandidate(true)
         }
         break
-      case 'appendAnswer':
-        this.#handleAppendAnswer(message)
+      case 'appendResponse':
+        this.#handleAppendResponse(message)
         break
-      case 'heartbeatAnswer':
-        this.#handleHeartbeatAnswer(message)
+      case 'heartbeatResponse':
+        this.#handleHeartbeatResponse(message)
         break
-      case 'snapshotChunkAnswer':
-        this.#handleSnapshotChunkAnswer(message)
+      case 'snapshotChunkResponse':
+        this.#handleSnapshotChunkResponse(message)
         break
       default:
         unreachable(message)
@@ -579,7 +579,7 @@ export class RaftCore {
           this.#log.dropAbove(this.#inProgress?.lastEntry?.index ?? this.#log.stableIndex)
         this.#becomeFollower(message.term, null, message.isTransfer ? 'leadership-transfer' : 'higher-term')
         return true
-      case 'preVoteAnswer':
+      case 'preVoteResponse':
         // A grant carries the proposed term, which no node has entered yet.
         if (!message.granted) this.#becomeFollower(message.term, null, 'higher-term')
         return true
@@ -619,15 +619,15 @@ export class RaftCore {
     if (leader !== undefined && leader.id !== to) this.#send(to, { type: 'leaderHint', leader })
   }
 
-  #answerLowerTerm(message: Message): void {
+  #respondToLowerTerm(message: Message): void {
     if (message.type === 'preVote' || message.type === 'vote') this.#refuse(message, 'stale-term')
     if (message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshotChunk') {
-      // A node with a higher term, whose campaigns are ignored, could otherwise never rejoin. The answer makes the
+      // A node with a higher term, whose campaigns are ignored, could otherwise never rejoin. The response makes the
       // leader step down and win a later term. It is harmless if the sender already leads this node's term.
-      this.#send(message.from, { type: 'heartbeatAnswer' })
+      this.#send(message.from, { type: 'heartbeatResponse' })
     } else if (message.type === 'preVote') {
       // Reply with the current term, or a candidate with a longer log but an old term would retry for ever.
-      this.#send(message.from, { type: 'preVoteAnswer', granted: false })
+      this.#send(message.from, { type: 'preVoteResponse', granted: false })
     }
   }
 
@@ -650,13 +650,13 @@ export class RaftCore {
       if (this.#quickCampaignsLeft > 0) this.#electionTimer.timeoutTicks += 2 * quickVoteTicks
     }
     const term = granted ? message.term : this.#term
-    this.#send(from, { type: isPreVote ? 'preVoteAnswer' : 'voteAnswer', term, granted })
+    this.#send(from, { type: isPreVote ? 'preVoteResponse' : 'voteResponse', term, granted })
   }
 
   #heardFromLeader(leader: NodeId): void {
     assert(this.#role !== 'leader', 'a term has one leader')
     this.#crashedId = undefined
-    this.#unansweredCampaigns = 0
+    this.#campaignsWithoutResponse = 0
     if (this.#forgotten !== undefined) {
       const wasAlive = this.#forgotten.leader === leader && this.#forgotten.term === this.#term
       if (wasAlive) this.#hintsBelievedFromTick = this.#ticks + this.#config.falseHintTicks
@@ -676,12 +676,12 @@ export class RaftCore {
     const { from, prevIndex, prevTerm, entries } = message
     if (contradicts(message, this.#log)) {
       const rejection = { hintIndex: noIndex, hintTerm: noTerm }
-      this.#send(from, { type: 'appendAnswer', index: noIndex, rejection, isDiverged: true })
+      this.#send(from, { type: 'appendResponse', index: noIndex, rejection, isDiverged: true })
       return
     }
     if (prevIndex < this.#log.commitIndex) {
       // A stale message. Committed entries always match the leader's.
-      this.#send(from, { type: 'appendAnswer', index: this.#log.commitIndex, rejection: null })
+      this.#send(from, { type: 'appendResponse', index: this.#log.commitIndex, rejection: null })
       return
     }
     if (this.#log.maybeAppend(prevIndex, prevTerm, entries)) {
@@ -689,12 +689,12 @@ export class RaftCore {
       const verifiedIndex = (prevIndex + entries.length) as LogIndex
       this.#log.commitTo(Math.min(message.commitIndex, verifiedIndex) as LogIndex)
       this.#snapshotReceiver.dropUpTo(this.#log.commitIndex)
-      this.#send(from, { type: 'appendAnswer', index: verifiedIndex, rejection: null })
+      this.#send(from, { type: 'appendResponse', index: verifiedIndex, rejection: null })
       return
     }
     const hint = this.#log.findConflictByTerm(Math.min(prevIndex, this.#log.lastIndex) as LogIndex, prevTerm)
     const rejection = { hintIndex: hint.index, hintTerm: hint.term }
-    this.#send(from, { type: 'appendAnswer', index: prevIndex, rejection })
+    this.#send(from, { type: 'appendResponse', index: prevIndex, rejection })
   }
 
   #handleSnapshotChunk(message: SnapshotChunkMessage): void {
@@ -703,12 +703,12 @@ export class RaftCore {
     if (isHere) this.#log.commitTo(header.index) // the entries themselves are here: keep them
     if (header.index <= this.#log.commitIndex) {
       this.#snapshotReceiver.dropUpTo(this.#log.commitIndex)
-      this.#send(from, { type: 'appendAnswer', index: this.#log.commitIndex, rejection: null })
+      this.#send(from, { type: 'appendResponse', index: this.#log.commitIndex, rejection: null })
       return
     }
     const nextOffset = this.#snapshotReceiver.accept(message)
     if (nextOffset !== undefined) {
-      this.#send(from, { type: 'snapshotChunkAnswer', index: header.index, nextOffset })
+      this.#send(from, { type: 'snapshotChunkResponse', index: header.index, nextOffset })
     }
   }
 
@@ -723,7 +723,7 @@ export class RaftCore {
     if (this.#log.has(index, snapshot.term)) this.#log.commitTo(index)
     else this.#log.restore(snapshot)
     if (this.#role === 'follower' && this.#leaderId !== null) {
-      this.#send(this.#leaderId, { type: 'appendAnswer', index, rejection: null })
+      this.#send(this.#leaderId, { type: 'appendResponse', index, rejection: null })
     }
   }
 
@@ -836,7 +836,7 @@ export class RaftCore {
     if (isNew && lastIndex !== undefined && lastIndex < progress.nextIndex - 1) {
       progress.nextIndex = (lastIndex + 1) as LogIndex
     }
-    this.#followers.sendHeartbeat(from, progress) // announces the leader; the answer starts replication
+    this.#followers.sendHeartbeat(from, progress) // announces the leader; the response starts replication
   }
 
   // ---- leadership transfer ----
@@ -890,9 +890,9 @@ export class RaftCore {
     this.#becomeFollower(this.#term, null, 'not-a-voter')
   }
 
-  // ---- followers' answers ----
+  // ---- followers' responses ----
 
-  #handleAppendAnswer(message: AppendAnswerMessage): void {
+  #handleAppendResponse(message: AppendResponseMessage): void {
     const progress = this.#progressOfSender(message)
     if (progress === undefined) return
     // A follower that has committed more than its leader has is of another history too.
@@ -915,7 +915,7 @@ export class RaftCore {
     return progress
   }
 
-  #handleHeartbeatAnswer(message: Message & { type: 'heartbeatAnswer' }): void {
+  #handleHeartbeatResponse(message: Message & { type: 'heartbeatResponse' }): void {
     if (message.isWriting === true) {
       const writing = this.#followers.ofVoter({ id: message.from, directoryId: message.fromDirectoryId })
       if (writing !== undefined) writing.lastWritingTick = this.#ticks
@@ -924,12 +924,12 @@ export class RaftCore {
     const progress = this.#progressOfSender(message)
     if (progress === undefined) return
     progress.isPaused = false
-    this.#followers.onHeartbeatAnswered(message.from, progress)
+    this.#followers.onHeartbeatResponse(message.from, progress)
   }
 
-  #handleSnapshotChunkAnswer(message: SnapshotChunkAnswerMessage): void {
+  #handleSnapshotChunkResponse(message: SnapshotChunkResponseMessage): void {
     const progress = this.#progressOfSender(message)
-    if (progress !== undefined) this.#followers.onChunkAnswered(message, progress)
+    if (progress !== undefined) this.#followers.onChunkResponse(message, progress)
   }
 
   /** The transport knows that what was sent to `follower` did not arrive. */

@@ -109,16 +109,16 @@ interface Envelope {
   /** The sender's disk. The message counts as a voter's only if this matches the membership. */
   readonly fromDirectoryId: Uuid
   readonly to: NodeId
-  /** The sender's term; in a preVote the term it would campaign in, and in a granted preVoteAnswer that term again. */
+  /** The sender's term; in a preVote the term it would campaign in, and in a granted preVoteResponse that term again. */
   readonly term: Term
 }
 
 /** Plain data, fit for any encoding. Fields are only ever added, each with a meaning for "absent". */
 export type Message =
   | VoteMessage
-  | (Envelope & { readonly type: 'preVoteAnswer' | 'voteAnswer'; readonly granted: boolean })
+  | (Envelope & { readonly type: 'preVoteResponse' | 'voteResponse'; readonly granted: boolean })
   | AppendMessage
-  | AppendAnswerMessage
+  | AppendResponseMessage
   | (Envelope & {
       readonly type: 'heartbeat'
       /** An entry that is committed and that the leader believes the receiver has; the term proves it (0, 0: none). */
@@ -128,12 +128,12 @@ export type Message =
       readonly isDiverged?: boolean
     })
   | (Envelope & {
-      readonly type: 'heartbeatAnswer'
+      readonly type: 'heartbeatResponse'
       /** The sender waits for its disk, and has not read the heartbeat yet. See `SlowWrite`. */
       readonly isWriting?: boolean
     })
   | SnapshotChunkMessage
-  | SnapshotChunkAnswerMessage
+  | SnapshotChunkResponseMessage
   /** Leadership transfer: tells a caught-up voter to campaign at once, without a pre-vote. */
   | (Envelope & { readonly type: 'timeoutNow'; readonly lastIndex: LogIndex; readonly lastTerm: Term })
   /** Request for the log, sent by a node without a leader to its contacts. The term is ignored. */
@@ -160,8 +160,8 @@ export type AppendMessage = Envelope & {
   readonly commitIndex: LogIndex
 }
 
-export type AppendAnswerMessage = Envelope & {
-  readonly type: 'appendAnswer'
+export type AppendResponseMessage = Envelope & {
+  readonly type: 'appendResponse'
   /**
    * Accepted: the receiver's log equals the sender's up to here, durably. Rejected: the `prevIndex` it did not have.
    */
@@ -182,9 +182,9 @@ export type SnapshotChunkMessage = Envelope & {
   readonly crc: number
 }
 
-/** Answers every chunk but the last. An `appendAnswer` confirms the complete, durable snapshot. */
-export type SnapshotChunkAnswerMessage = Envelope & {
-  readonly type: 'snapshotChunkAnswer'
+/** Answers every chunk but the last. An `appendResponse` confirms the complete, durable snapshot. */
+export type SnapshotChunkResponseMessage = Envelope & {
+  readonly type: 'snapshotChunkResponse'
   /** Index of the snapshot. */
   readonly index: LogIndex
   /** Offset of the first byte that the receiver lacks. */

@@ -258,7 +258,7 @@ export function custom<T>(
   })
 }
 
-/** PASSWORD: a text that no message, log line or answer shows. */
+/** PASSWORD: a text that no message, log line or response shows. */
 export function password(name: string, options: TextOptions<string | null>): Key<string | null> {
   return key<string | null>(name, 'PASSWORD', options, 'a string', (text) => ({ value: text, text }), true)
 }

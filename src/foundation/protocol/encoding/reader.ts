@@ -14,8 +14,8 @@ const bytesPerObject = 8
 
 /**
  * Limit on the total array elements in one message, above any legitimate request. A message is read, answered and
- * written in a turn of the event loop, and its answer may take many times its memory; 100 MB of partition numbers would
- * be 25 million answers.
+ * written in a turn of the event loop, and its response may take many times its memory; 100 MB of partition numbers would
+ * be 25 million responses.
  */
 export const maxElements = 250_000
 

@@ -2,7 +2,7 @@ import { partitionName, type Uuid, zeroUuid } from '../../../foundation/base/ind
 import type { LogEnvironment } from '../environment.ts'
 import { StorageError } from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
-import type { LogSpec, MoveAnswer } from '../manager-types.ts'
+import type { LogSpec, MoveResult } from '../manager-types.ts'
 import type { StrayReason } from '../removal/stray-logs.ts'
 import type { Claims } from './directory-claims.ts'
 import { freeDirectories } from './foreign-entries.ts'
@@ -182,7 +182,7 @@ export class Placement {
     }
   }
 
-  async move(name: string, path: string): Promise<MoveAnswer> {
+  async move(name: string, path: string): Promise<MoveResult> {
     const { claims, moves } = this.#options
     if (name.length > maxMovableNameLength) return 'name-too-long'
     const target = this.#directories.find((directory) => directory.path === path)

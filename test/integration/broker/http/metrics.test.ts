@@ -185,7 +185,7 @@ describe('/metrics of one node', () => {
     const { node } = await scrapedNode()
     const route = new MetricsRoute(node, platform)
     onTestFinished(() => route.close())
-    const ask = async () => (await route.answer(new AbortController())).body as AsyncIterable<string>
+    const ask = async () => (await route.respond(new AbortController())).body as AsyncIterable<string>
     const read = async (body: AsyncIterable<string>) => {
       let text = ''
       for await (const chunk of body) text += chunk

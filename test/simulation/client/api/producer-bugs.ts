@@ -11,7 +11,7 @@ export const producerBugs: Readonly<Record<string, SwarmBug>> = {
     needs: ['kill'],
     seed: 10,
     install: () =>
-      replacing(PartitionQueue, 'onUnanswered', (onUnanswered, [batch, error], queue) => {
+      replacing(PartitionQueue, 'onNoResponse', (onUnanswered, [batch, error], queue) => {
         onUnanswered(batch, error)
         batch.mayBeStored = false
         queue.onTopicReplaced()

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { deferred } from '../../../../src/foundation/base/index.ts'
-import { type Answer, type ConnectionFacts, KafkaServer } from '../../../../src/foundation/network/index.ts'
+import { type ConnectionFacts, KafkaServer, type RequestResult } from '../../../../src/foundation/network/index.ts'
 import { type LogFields, Metrics, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 import { seriesLength } from '../../../support/seeds.ts'
 import { frameOf, type MemorySocket, memoryPlatform, settled } from '../../../unit/foundation/network/memory-network.ts'
@@ -38,7 +38,7 @@ async function setUp(maxIdleMs = 600_000) {
   const { platform, network, time } = memoryPlatform()
   const warnings: LogFields[] = []
   const appended = deferred<void>()
-  const poll = async (connection: ConnectionFacts): Promise<Answer> => {
+  const poll = async (connection: ConnectionFacts): Promise<RequestResult> => {
     await appended.promise
     const memory = connection.waitForResponseMemory()
     if (memory !== undefined) await memory

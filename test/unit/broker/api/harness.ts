@@ -15,8 +15,8 @@ import type {
   DeleteRecordsOutcome,
   DeleteRecordsRequest,
   EndOffsetOutcome,
-  FetchAnswer,
   FetchRequest,
+  FetchResult,
   ListOffsetOutcome,
   ListOffsetRequest,
   PartitionRef,
@@ -55,7 +55,7 @@ import type {
   Uuid,
 } from '../../../../src/foundation/base/index.ts'
 import { DynamicConfig, groupSettingsFrom, parseConfig } from '../../../../src/foundation/config/index.ts'
-import { type Answer, type ConnectionFacts, LoopScheduler } from '../../../../src/foundation/network/index.ts'
+import { type ConnectionFacts, LoopScheduler, type RequestResult } from '../../../../src/foundation/network/index.ts'
 import { memoryLimitsFor } from '../../../../src/foundation/platform/memory-limits.ts'
 import type { ErrorName } from '../../../../src/foundation/protocol/index.ts'
 import {
@@ -69,7 +69,7 @@ import {
   readResponseHeader,
 } from '../../../../src/foundation/protocol/index.ts'
 import { type LogFields, type Logger, Metrics, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
-import type { MoveAnswer } from '../../../../src/storage/log/index.ts'
+import type { MoveResult } from '../../../../src/storage/log/index.ts'
 import { settledReplicas } from '../../../support/fakes/partition-image.ts'
 import { ManualTime } from '../../foundation/network/memory-network.ts'
 
@@ -364,7 +364,7 @@ class FakeReplicas implements ReplicaService {
     logAppendTimeMs: -1,
     logStartOffset: 3,
   })
-  fetchAnswer: (request: FetchRequest) => FetchAnswer['partitions'] = ({ partitions }) =>
+  fetchResponse: (request: FetchRequest) => FetchResult['partitions'] = ({ partitions }) =>
     partitions.map(() => ({
       outcome: { ok: true },
       highWatermark: 10,
@@ -407,9 +407,9 @@ class FakeReplicas implements ReplicaService {
     throw new Error('The harness does not serve Replicate')
   }
 
-  fetch(request: FetchRequest): Promise<FetchAnswer> {
+  fetch(request: FetchRequest): Promise<FetchResult> {
     this.fetches.push(request)
-    return Promise.resolve({ partitions: this.fetchAnswer(request), release: () => this.released++ })
+    return Promise.resolve({ partitions: this.fetchResponse(request), release: () => this.released++ })
   }
 
   listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome> {
@@ -444,8 +444,8 @@ class FakeLogDirectories implements LogDirectories {
   states = () => this.directories
   all = () => this.directories
   readonly moved: string[] = []
-  moveAnswer: MoveAnswer = 'moving'
-  async move(topic: string, partition: number, path: string): Promise<MoveAnswer> {
+  moveAnswer: MoveResult = 'moving'
+  async move(topic: string, partition: number, path: string): Promise<MoveResult> {
     this.moved.push(`${topic}-${partition} ${path}`)
     return this.moveAnswer
   }
@@ -612,7 +612,7 @@ export function harness(
     })
 
   /** The dispatcher's answer to bytes. */
-  const handle = async (frame: Buffer, connection: Partial<ConnectionFacts> = {}): Promise<Answer> =>
+  const handle = async (frame: Buffer, connection: Partial<ConnectionFacts> = {}): Promise<RequestResult> =>
     await connect(connection).handle(frame)
 
   const send = <Request extends ApiMessage>(
@@ -620,7 +620,7 @@ export function harness(
     version: number,
     body: MessageInput<Request>,
     { clientId = 'test', connection, over }: AskOptions = {},
-  ): Promise<Answer> => {
+  ): Promise<RequestResult> => {
     const header = { correlationId: 77, clientId }
     const chunks = encodeRequest(api.request as ApiMessage, version, header, body as MessageInput<ApiMessage>)
     const frame = Buffer.concat(chunks).subarray(4)

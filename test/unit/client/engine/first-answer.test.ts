@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { firstAnswer } from '../../../../src/client/engine/first-answer.ts'
+import { firstResponse } from '../../../../src/client/engine/first-response.ts'
 import { deferred } from '../../../../src/foundation/base/index.ts'
 import { KafkaClientError } from '../../../../src/foundation/network/index.ts'
 import type { Timers } from '../../../../src/foundation/platform/index.ts'
@@ -17,7 +17,7 @@ function race() {
     },
     defer: () => undefined,
   }
-  const result = firstAnswer(timers, [0, 1, 2], 400, (index) => {
+  const result = firstResponse(timers, [0, 1, 2], 400, (index) => {
     asked.push(index)
     return answers[index]!.promise
   })

@@ -14,7 +14,15 @@ function stalled(role: string, waitedTicks: number, ...messages: object[]) {
     send: ({ to }) => void farewells.push(`${to} at tick ${ticks}`),
     onChange: () => void durationsMs.push(write.stall.durationMs),
   })
-  const usual = { type: 'appendAnswer', from: 2, fromDirectoryId: zeroUuid, to: 1, term: 2, index: 5, rejection: null }
+  const usual = {
+    type: 'appendResponse',
+    from: 2,
+    fromDirectoryId: zeroUuid,
+    to: 1,
+    term: 2,
+    index: 5,
+    rejection: null,
+  }
   write.begin({ entriesToPersist: [entry(5, 2)], messages: [] } as never)
   for (ticks = 1; ticks <= 14; ticks++) {
     write.onTick()

@@ -8,7 +8,7 @@ function joining() {
   const next = membershipOf(4)
   const change = new VoterChange(host.core, config.electionTicks, 30, () => next, next.voters[3])
   expect(change.drive()).toBeUndefined()
-  host.receive(2, 'appendAnswer', { index: 2 })
+  host.receive(2, 'appendResponse', { index: 2 })
   const isAddedAt = (matchIndex: number) => {
     host.acknowledge(4, matchIndex)
     return change.drive() !== undefined

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { type Answer, KafkaClient, KafkaClientError } from '../../../../src/foundation/network/index.ts'
+import { KafkaClient, KafkaClientError, type RequestResult } from '../../../../src/foundation/network/index.ts'
 import { createRealPlatform, type Listener, type Socket } from '../../../../src/foundation/platform/index.ts'
 import { apis, encodeResponse } from '../../../../src/foundation/protocol/index.ts'
 import { answeringServer, type StatelessHandler } from '../../../support/fakes/answering-server.ts'
@@ -13,7 +13,7 @@ afterEach(async () => {
 
 /** Answers ApiVersions with as many keys as the correlation id says. */
 const handler: StatelessHandler = {
-  handle: (frame): Answer => {
+  handle: (frame): RequestResult => {
     const correlationId = frame.readInt32BE(4)
     const apiKeys = Array.from({ length: correlationId }, (_, apiKey) => ({ apiKey, minVersion: 0, maxVersion: 1 }))
     return { chunks: encodeResponse(apis.ApiVersions.response, 0, correlationId, { errorCode: 0, apiKeys }) }

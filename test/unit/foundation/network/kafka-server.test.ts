@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deferred } from '../../../../src/foundation/base/index.ts'
-import { type Answer, KafkaServer, type ResponseLoan } from '../../../../src/foundation/network/index.ts'
+import { KafkaServer, type RequestResult, type ResponseLoan } from '../../../../src/foundation/network/index.ts'
 import { NetworkProbe } from '../../../../src/foundation/network/probe.ts'
 import { type LogFields, type Logger, Metrics } from '../../../../src/foundation/telemetry/index.ts'
 import { until } from '../../../support/condition.ts'
@@ -28,14 +28,14 @@ function answerOf(text: string): { chunks: Buffer[] } {
 class ManualHandler implements StatelessHandler {
   readonly begun: string[] = []
   readonly signals: AbortSignal[] = []
-  readonly #waiting = new Map<string, (answer: Answer) => void>()
+  readonly #waiting = new Map<string, (answer: RequestResult) => void>()
   readonly #rejecting = new Map<string, (error: Error) => void>()
 
-  handle(frame: Buffer, connection: { signal: AbortSignal }): Promise<Answer> {
+  handle(frame: Buffer, connection: { signal: AbortSignal }): Promise<RequestResult> {
     const text = frame.toString('utf8', 2)
     this.begun.push(text)
     this.signals.push(connection.signal)
-    const { promise, resolve, reject } = deferred<Answer>()
+    const { promise, resolve, reject } = deferred<RequestResult>()
     this.#waiting.set(text, resolve)
     this.#rejecting.set(text, reject)
     return promise
@@ -53,7 +53,7 @@ class ManualHandler implements StatelessHandler {
     return key !== plainKey
   }
 
-  async answer(text: string, answer: Answer = answerOf(text)): Promise<void> {
+  async answer(text: string, answer: RequestResult = answerOf(text)): Promise<void> {
     this.#waiting.get(text)!(answer)
     await settled()
   }
@@ -915,10 +915,10 @@ describe('any course of events', () => {
   test('answers keep their order, every buffer is released once, and no memory stays counted', async () => {
     await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
-        const waiting: { text: string; resolve: (answer: Answer) => void; reject: (error: Error) => void }[] = []
+        const waiting: { text: string; resolve: (answer: RequestResult) => void; reject: (error: Error) => void }[] = []
         const handler: StatelessHandler = {
           handle: (frame) => {
-            const { promise, resolve, reject } = deferred<Answer>()
+            const { promise, resolve, reject } = deferred<RequestResult>()
             waiting.push({ text: frame.toString('latin1', 2, 8), resolve, reject })
             return promise
           },

@@ -453,7 +453,7 @@ export class ClassicGroup implements Group {
     this.#isStored = false
   }
 
-  /** All members with their metadata for the chosen protocol, for the leader's answer. */
+  /** All members with their metadata for the chosen protocol, for the leader's response. */
   describeJoined(): readonly JoinedMember[] {
     return [...this.members.values()].map((member) => ({
       memberId: member.memberId,

@@ -59,18 +59,18 @@ export class ClassicGroups {
     const { groupId, memberId } = request
     const existing = this.#groups.get(groupId)
     if (existing === undefined) {
-      if (memberId !== '') return effects.answer(ticket, refusedJoin('unknown-member-id', memberId))
+      if (memberId !== '') return effects.respond(ticket, refusedJoin('unknown-member-id', memberId))
     } else if (existing.type !== 'classic') {
-      return effects.answer(ticket, refusedJoin('inconsistent-group-protocol', memberId))
+      return effects.respond(ticket, refusedJoin('inconsistent-group-protocol', memberId))
     }
     const group = this.#groups.claim(groupId, ClassicGroup)
     if (!this.#hasRoomFor(group, memberId)) {
       const member = group.members.get(memberId)
       if (member !== undefined) this.#drop(group, member, effects)
-      effects.answer(ticket, refusedJoin('group-max-size-reached', ''))
+      effects.respond(ticket, refusedJoin('group-max-size-reached', ''))
       this.#maybeCompleteJoin(group, effects)
     } else if (!group.accepts(request.protocolType, request.protocols)) {
-      effects.answer(ticket, refusedJoin('inconsistent-group-protocol', memberId))
+      effects.respond(ticket, refusedJoin('inconsistent-group-protocol', memberId))
     } else if (memberId === '') {
       this.#joinNew(group, request, newMemberId, ticket, effects)
     } else {
@@ -111,7 +111,7 @@ export class ClassicGroups {
       group.addPending(newMemberId)
       const event = { kind: 'session', groupId: group.groupId, memberId: newMemberId } as const
       effects.setTimer(sessionKey(group.groupId, newMemberId), sessionTimeoutMs, event)
-      effects.answer(ticket, refusedJoin('member-id-required', newMemberId))
+      effects.respond(ticket, refusedJoin('member-id-required', newMemberId))
     } else {
       this.#addMember(group, request, newMemberId, ticket, effects)
     }
@@ -130,16 +130,16 @@ export class ClassicGroups {
     }
     const member = group.findMember(request)
     if (!(member instanceof Member)) {
-      effects.answer(ticket, refusedJoin(member, memberId))
+      effects.respond(ticket, refusedJoin(member, memberId))
       return
     }
-    // A member that missed its answer asks again, and one that changed what it wants asks for a rebalance. A leader that
+    // A member that missed its response asks again, and one that changed what it wants asks for a rebalance. A leader that
     // asks again when all have their assignment wants to assign anew: cooperative clients do that after they gave
     // partitions up, and any client when it sees that its topics have changed.
     const wantsToAssign = group.state === 'Stable' && (group.isLeader(memberId) || group.lacksLeaderAssignment)
-    const missedAnswer = member.matches(protocols) && !wantsToAssign
-    if (group.state !== 'PreparingRebalance' && missedAnswer) {
-      effects.answer(ticket, joined(group, member, false))
+    const missedResponse = member.matches(protocols) && !wantsToAssign
+    if (group.state !== 'PreparingRebalance' && missedResponse) {
+      effects.respond(ticket, joined(group, member, false))
       this.#touch(group, member, effects)
     } else {
       const unchanged = group.lacksLeaderAssignment ? 'group-converted' : 'leader-rejoined'
@@ -188,8 +188,8 @@ export class ClassicGroups {
     effects: Effects,
   ): void {
     const oldLeader = group.leaderId
-    this.#answerJoin(group, old, refusedJoin('fenced-instance-id', old.memberId), effects)
-    answerSync(old, { ok: false, reason: 'fenced-instance-id' }, effects)
+    this.#respondToJoin(group, old, refusedJoin('fenced-instance-id', old.memberId), effects)
+    respondToSync(old, { ok: false, reason: 'fenced-instance-id' }, effects)
     const member = new Member({ ...old, memberId: newMemberId })
     member.protocols = ownProtocols(request)
     member.sessionTimeoutMs = request.sessionTimeoutMs
@@ -205,7 +205,7 @@ export class ClassicGroups {
       // A client without support for skipping would reassign if it learned that it is the leader.
       const leader = request.supportsSkippingAssignment ? response.leader : (oldLeader ?? '')
       const members = request.supportsSkippingAssignment ? response.members : []
-      effects.answer(ticket, { ...response, leader, members })
+      effects.respond(ticket, { ...response, leader, members })
       effects.onRefused = (_reason, now) => {
         const undo = new Effects(now)
         if (group.members.get(newMemberId) === member) {
@@ -232,7 +232,7 @@ export class ClassicGroups {
   /** A second join from a member means that its client has abandoned the first. */
   #holdJoin(group: ClassicGroup, member: Member, ticket: Ticket<JoinGroupResponse>, effects: Effects): void {
     const older = group.holdJoin(member, ticket)
-    if (older !== undefined) effects.answer(older, refusedJoin('rebalance-in-progress', member.memberId))
+    if (older !== undefined) effects.respond(older, refusedJoin('rebalance-in-progress', member.memberId))
   }
 
   #rebalanceOrCompleteJoin(group: ClassicGroup, cause: RebalanceCause, effects: Effects): void {
@@ -257,7 +257,7 @@ export class ClassicGroups {
     if (group.state === 'CompletingRebalance') {
       for (const member of group.members.values()) {
         member.assignment = noBytes
-        if (answerSync(member, { ok: false, reason: 'rebalance-in-progress' }, effects)) {
+        if (respondToSync(member, { ok: false, reason: 'rebalance-in-progress' }, effects)) {
           this.#touch(group, member, effects)
         }
       }
@@ -311,7 +311,7 @@ export class ClassicGroups {
     group.becomeCompletingRebalance(wallMs)
     this.#tellEnded(group, group.generation, effects)
     for (const member of group.members.values()) {
-      if (!this.#answerJoin(group, member, joined(group, member, false), effects)) continue
+      if (!this.#respondToJoin(group, member, joined(group, member, false), effects)) continue
       member.isNew = false
       this.#touch(group, member, effects)
     }
@@ -337,7 +337,7 @@ export class ClassicGroups {
     const effects = new Effects(now)
     const group = this.#groups.find(request.groupId, ClassicGroup)
     const refuse = (reason: Extract<SyncGroupResponse, { ok: false }>['reason']) =>
-      effects.answer(ticket, { ok: false, reason })
+      effects.respond(ticket, { ok: false, reason })
     if (group === undefined) return refuse('unknown-member-id')
     const member = group.findMember(request)
     if (!(member instanceof Member)) return refuse(member)
@@ -349,10 +349,10 @@ export class ClassicGroups {
     this.#onSynced(group, member, effects)
     if (group.state === 'Stable') {
       this.#touch(group, member, effects)
-      return effects.answer(ticket, synced(group, member.assignment))
+      return effects.respond(ticket, synced(group, member.assignment))
     }
     const older = member.syncTicket
-    if (older !== undefined) effects.answer(older, { ok: false, reason: 'rebalance-in-progress' })
+    if (older !== undefined) effects.respond(older, { ok: false, reason: 'rebalance-in-progress' })
     member.syncTicket = ticket
     if (group.isLeader(member.memberId)) this.#assign(group, request.assignments, effects)
     return effects
@@ -363,7 +363,7 @@ export class ClassicGroups {
     const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, ownCopy(assignment)]))
     effects.records.push(group.recordWith(byMember, effects.now.wallMs))
     for (const member of group.members.values()) {
-      if (answerSync(member, synced(group, byMember.get(member.memberId) ?? noBytes), effects)) {
+      if (respondToSync(member, synced(group, byMember.get(member.memberId) ?? noBytes), effects)) {
         this.#touch(group, member, effects)
       }
     }
@@ -385,16 +385,16 @@ export class ClassicGroups {
   heartbeat(request: HeartbeatRequest, ticket: Ticket<HeartbeatResponse>, now: Now): Effects {
     const effects = new Effects(now)
     const group = this.#groups.find(request.groupId, ClassicGroup)
-    if (group === undefined) return effects.answer(ticket, { ok: false, reason: 'unknown-member-id' })
+    if (group === undefined) return effects.respond(ticket, { ok: false, reason: 'unknown-member-id' })
     const member = group.findMember(request)
-    if (!(member instanceof Member)) return effects.answer(ticket, { ok: false, reason: member })
+    if (!(member instanceof Member)) return effects.respond(ticket, { ok: false, reason: member })
     if (request.generationId !== group.generation) {
-      return effects.answer(ticket, { ok: false, reason: 'illegal-generation' })
+      return effects.respond(ticket, { ok: false, reason: 'illegal-generation' })
     }
     this.#touch(group, member, effects)
     if (group.lacksLeaderAssignment) this.#prepareRebalance(group, { reason: 'group-converted' }, effects)
     const rebalances = group.state === 'PreparingRebalance'
-    return effects.answer(ticket, rebalances ? { ok: false, reason: 'rebalance-in-progress' } : { ok: true })
+    return effects.respond(ticket, rebalances ? { ok: false, reason: 'rebalance-in-progress' } : { ok: true })
   }
 
   leave(request: LeaveGroupRequest, ticket: Ticket<LeaveGroupResponse>, now: Now): Effects {
@@ -416,7 +416,7 @@ export class ClassicGroups {
       }
       this.#groups.forgetIfVacant(group)
     }
-    return effects.answer(ticket, { ok: true, members })
+    return effects.respond(ticket, { ok: true, members })
   }
 
   #leaveOne(
@@ -534,17 +534,17 @@ export class ClassicGroups {
 
   /** Removes a member and answers its waiting requests. The caller updates the group's state. */
   #drop(group: ClassicGroup, member: Member, effects: Effects): void {
-    this.#answerJoin(group, member, refusedJoin('unknown-member-id', ''), effects)
-    answerSync(member, { ok: false, reason: 'unknown-member-id' }, effects)
+    this.#respondToJoin(group, member, refusedJoin('unknown-member-id', ''), effects)
+    respondToSync(member, { ok: false, reason: 'unknown-member-id' }, effects)
     this.#forgetSession(group, member, effects)
     group.remove(member)
   }
 
   /** Returns false if the member has no waiting join. */
-  #answerJoin(group: ClassicGroup, member: Member, response: JoinGroupResponse, effects: Effects): boolean {
+  #respondToJoin(group: ClassicGroup, member: Member, response: JoinGroupResponse, effects: Effects): boolean {
     const ticket = group.takeJoin(member)
     if (ticket === undefined) return false
-    effects.answer(ticket, response)
+    effects.respond(ticket, response)
     return true
   }
 
@@ -571,7 +571,7 @@ function refusedJoin(reason: Extract<JoinGroupResponse, { ok: false }>['reason']
   return { ok: false, reason, memberId } as const
 }
 
-/** A member's JoinGroup answer. The leader also gets the member list, even with `skipAssignment`. */
+/** A member's JoinGroup response. The leader also gets the member list, even with `skipAssignment`. */
 function joined(group: ClassicGroup, member: Member, skipAssignment: boolean) {
   const isLeader = group.isLeader(member.memberId)
   return {
@@ -592,9 +592,9 @@ function synced(group: ClassicGroup, assignment: Buffer): SyncGroupResponse {
 }
 
 /** Returns false if the member has no waiting sync. */
-function answerSync(member: Member, response: SyncGroupResponse, effects: Effects): boolean {
+function respondToSync(member: Member, response: SyncGroupResponse, effects: Effects): boolean {
   if (member.syncTicket === undefined) return false
-  effects.answer(member.syncTicket, response)
+  effects.respond(member.syncTicket, response)
   member.syncTicket = undefined
   return true
 }

@@ -68,7 +68,7 @@ export class ConsumerGroups {
     const effects = new Effects(now)
     const result =
       request.memberEpoch === joinEpoch ? this.#join(request, view, effects) : this.#continue(request, view, effects)
-    return effects.answer(ticket, result)
+    return effects.respond(ticket, result)
   }
 
   #join(request: ConsumerHeartbeatRequest, view: TopicView, effects: Effects): ConsumerHeartbeatResult {
@@ -254,7 +254,7 @@ export class ConsumerGroups {
   }
 
   describe(groupId: string, ticket: Ticket<DescribeConsumerGroupResponse>, now: Now): Effects {
-    return new Effects(now).answer(ticket, this.#describe(groupId))
+    return new Effects(now).respond(ticket, this.#describe(groupId))
   }
 
   #describe(groupId: string): DescribeConsumerGroupResponse {

@@ -55,7 +55,7 @@ export class HostedClassicMembers {
     const group = this.#groupOf(request)
     if (group.isEmpty) return this.#joinEmpty(group, request, newMemberId, ticket, now)
     const effects = new Effects(now)
-    const refuse = (reason: JoinRefusal, memberId = '') => effects.answer(ticket, { ok: false, reason, memberId })
+    const refuse = (reason: JoinRefusal, memberId = '') => effects.respond(ticket, { ok: false, reason, memberId })
     const { groupInstanceId, protocolType } = request
     // The id that the client names becomes the key of records.
     if (!isStorable(request.memberId)) return refuse('unknown-member-id')
@@ -98,7 +98,7 @@ export class HostedClassicMembers {
     member.rebalanceEndMs = now.monotonicMs + member.profile.rebalanceTimeoutMs
     acknowledge(member, false)
     renewSession(group, member, effects)
-    return effects.answer(ticket, {
+    return effects.respond(ticket, {
       ok: true,
       memberId,
       generationId: member.assignment.memberEpoch,
@@ -124,15 +124,15 @@ export class HostedClassicMembers {
     now: Now,
   ): Effects {
     const { groupId, memberId } = request
-    if (memberId !== '') return new Effects(now).answer(ticket, { ok: false, reason: 'unknown-member-id', memberId })
+    if (memberId !== '') return new Effects(now).respond(ticket, { ok: false, reason: 'unknown-member-id', memberId })
     this.#groups.claim(groupId, ClassicGroup)
     const effects = this.#classic.join(request, newMemberId, ticket, now)
     effects.records.unshift(...group.tombstones())
     effects.onRefused = (_reason, later) => {
       this.#groups.restore(groupId, group)
       const undo = new Effects(later)
-      const isParked = !effects.answers.some((each) => each.ticket === ticket)
-      return isParked ? undo.answer(ticket, { ok: false, reason: 'coordinator-not-available', memberId }) : undo
+      const isParked = !effects.responses.some((each) => each.ticket === ticket)
+      return isParked ? undo.respond(ticket, { ok: false, reason: 'coordinator-not-available', memberId }) : undo
     }
     return effects
   }
@@ -141,25 +141,25 @@ export class HostedClassicMembers {
     const effects = new Effects(now)
     const group = this.#groupOf(request)
     const member = findInGeneration(group, request)
-    if (typeof member === 'string') return effects.answer(ticket, { ok: false, reason: member })
+    if (typeof member === 'string') return effects.respond(ticket, { ok: false, reason: member })
     const protocols = member.profile.classicMemberMetadata!.supportedProtocols
     const protocol = protocols.find(({ name }) => name === (request.protocolName ?? name))
     if (protocol === undefined || (request.protocolType ?? 'consumer') !== 'consumer') {
-      return effects.answer(ticket, { ok: false, reason: 'inconsistent-group-protocol' })
+      return effects.respond(ticket, { ok: false, reason: 'inconsistent-group-protocol' })
     }
     member.awaitsSync = false
     member.rebalanceEndMs = undefined
     acknowledge(member, true)
     renewSession(group, member, effects)
     const assignment = assignmentBytes(member.assignment.assignedPartitions, protocol.metadata, this.#context.topics())
-    return effects.answer(ticket, { ok: true, protocolType: 'consumer', protocolName: protocol.name, assignment })
+    return effects.respond(ticket, { ok: true, protocolType: 'consumer', protocolName: protocol.name, assignment })
   }
 
   heartbeat(request: HeartbeatRequest, ticket: Ticket<HeartbeatResponse>, now: Now): Effects {
     const effects = new Effects(now)
     const group = this.#groupOf(request)
     const member = findInGeneration(group, request)
-    if (typeof member === 'string') return effects.answer(ticket, { ok: false, reason: member })
+    if (typeof member === 'string') return effects.respond(ticket, { ok: false, reason: member })
     let mustJoin = true
     if (this.#mayDowngrade(group)) {
       downgrade(group, this.#context.topics(), effects)
@@ -174,7 +174,7 @@ export class HostedClassicMembers {
     }
     if (mustJoin) member.rebalanceEndMs ??= now.monotonicMs + member.profile.rebalanceTimeoutMs
     renewSession(group, member, effects)
-    return effects.answer(ticket, mustJoin ? { ok: false, reason: 'rebalance-in-progress' } : { ok: true })
+    return effects.respond(ticket, mustJoin ? { ok: false, reason: 'rebalance-in-progress' } : { ok: true })
   }
 
   /**
@@ -204,7 +204,7 @@ export class HostedClassicMembers {
       return { memberId, groupInstanceId, reason: null }
     })
     change.advance()
-    return effects.answer(ticket, { ok: true, members })
+    return effects.respond(ticket, { ok: true, members })
   }
 
   #groupOf({ groupId }: { readonly groupId: string }): ConsumerGroup {

@@ -102,8 +102,8 @@ export function adoptClassicMembers(
     const { memberId, syncTicket } = member
     const joinTicket = classic.takeJoin(member)
     member.syncTicket = undefined
-    if (joinTicket !== undefined) effects.answer(joinTicket, { ok: false, reason: 'rebalance-in-progress', memberId })
-    if (syncTicket !== undefined) effects.answer(syncTicket, { ok: false, reason: 'rebalance-in-progress' })
+    if (joinTicket !== undefined) effects.respond(joinTicket, { ok: false, reason: 'rebalance-in-progress', memberId })
+    if (syncTicket !== undefined) effects.respond(syncTicket, { ok: false, reason: 'rebalance-in-progress' })
   }
   if (adopted.length === 0) return
   change.makeAtomic()

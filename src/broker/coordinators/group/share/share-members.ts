@@ -61,12 +61,12 @@ export class ShareMembers {
     const effects = new Effects(now)
     const { groupId, memberId, memberEpoch } = request
     const group = this.#groups.get(groupId) ?? new ShareGroup(groupId)
-    if (!(group instanceof ShareGroup)) return effects.answer(ticket, noShareGroup(this.#groups, groupId))
+    if (!(group instanceof ShareGroup)) return effects.respond(ticket, noShareGroup(this.#groups, groupId))
     const refusal = refusalOf(request, group, maxSize)
-    if (refusal !== undefined) return effects.answer(ticket, refusal)
+    if (refusal !== undefined) return effects.respond(ticket, refusal)
     if (memberEpoch === -1) {
       this.#remove(group, memberId, 'member-left', effects)
-      return effects.answer(ticket, {
+      return effects.respond(ticket, {
         ok: true,
         memberEpoch,
         heartbeatIntervalMs: 0,
@@ -75,7 +75,7 @@ export class ShareMembers {
       })
     }
     this.#renewSession(groupId, memberId, effects)
-    return effects.answer(ticket, this.#advance(group, request, effects))
+    return effects.respond(ticket, this.#advance(group, request, effects))
   }
 
   /** Stores the member's changes, assigns if that is due, and moves the member to its target. */
@@ -147,13 +147,13 @@ export class ShareMembers {
   describe(groupId: string, ticket: Ticket<ShareGroupDescription>, now: Now): Effects {
     const effects = new Effects(now)
     const group = this.#groups.find(groupId, ShareGroup)
-    if (group === undefined) return effects.answer(ticket, noShareGroup(this.#groups, groupId))
+    if (group === undefined) return effects.respond(ticket, noShareGroup(this.#groups, groupId))
     const members = [...group.members].map(([memberId, member]) => {
       const { memberEpoch = 0, assignedPartitions = [] } = group.currents.get(memberId) ?? {}
       return { ...member, memberId, memberEpoch, assignment: assignedPartitions }
     })
     const { state, epoch: groupEpoch, assignmentEpoch } = group
-    return effects.answer(ticket, { ok: true, state, groupEpoch, assignmentEpoch, members })
+    return effects.respond(ticket, { ok: true, state, groupEpoch, assignmentEpoch, members })
   }
 
   onLoaded(group: ShareGroup, effects: Effects): void {

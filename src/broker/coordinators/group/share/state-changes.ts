@@ -39,7 +39,7 @@ export class StateChanges {
 
   /** Empty for an id that names no share group. */
   initialized(groupId: string, ticket: Ticket<PartitionCounts>, now: Now): Effects {
-    return new Effects(now).answer(ticket, this.#groups.find(groupId, ShareGroup)?.stateful.initialized ?? new Map())
+    return new Effects(now).respond(ticket, this.#groups.find(groupId, ShareGroup)?.stateful.initialized ?? new Map())
   }
 
   /** For the subscribed partitions that have no state. */
@@ -50,7 +50,7 @@ export class StateChanges {
     mayRead: (topic: string) => boolean = () => true,
   ): Effects {
     const group = this.#groups.find(groupId, ShareGroup)
-    if (group === undefined) return new Effects(now).answer(ticket, noShareGroup(this.#groups, groupId))
+    if (group === undefined) return new Effects(now).respond(ticket, noShareGroup(this.#groups, groupId))
     const topics = group.view(this.#context.topics()).lacking.filter(({ name }) => mayRead(name))
     return this.#initialize(group, topics, [], ticket, now)
   }
@@ -63,7 +63,7 @@ export class StateChanges {
     now: Now,
   ): Effects {
     const group = this.#groups.get(groupId) !== undefined ? this.#emptyGroup(groupId) : new ShareGroup(groupId)
-    if (!(group instanceof ShareGroup)) return new Effects(now).answer(ticket, group)
+    if (!(group instanceof ShareGroup)) return new Effects(now).respond(ticket, group)
     return this.#initialize(group, this.#existing(offsets.map(({ topicId }) => topicId)), offsets, ticket, now)
   }
 
@@ -97,7 +97,7 @@ export class StateChanges {
       this.#changing.add(groupId)
     }
     const followsDeletion = topics.some(({ topicId }) => stateful.deleting.has(topicId))
-    return effects.answer(ticket, { ok: true, stateEpoch, partitions, followsDeletion })
+    return effects.respond(ticket, { ok: true, stateEpoch, partitions, followsDeletion })
   }
 
   /** `topicIds` names the topics whose partitions were all initialized. */
@@ -122,7 +122,7 @@ export class StateChanges {
   ): Effects {
     const effects = new Effects(now)
     const group = this.#emptyGroup(groupId)
-    if (!(group instanceof ShareGroup)) return effects.answer(ticket, group)
+    if (!(group instanceof ShareGroup)) return effects.respond(ticket, group)
     const next = copyOf(group.stateful)
     const held = new Set([...next.initializing.keys(), ...next.initialized.keys(), ...next.deleting])
     const topics = this.#existing(topicIds?.filter((topicId) => held.has(topicId)) ?? held)
@@ -137,7 +137,7 @@ export class StateChanges {
       indexes(length).map((partition) => ({ topicId, partition })),
     )
     const followsDeletion = topics.some(({ topicId }) => group.stateful.deleting.has(topicId))
-    return effects.answer(ticket, { ok: true, partitions, followsDeletion })
+    return effects.respond(ticket, { ok: true, partitions, followsDeletion })
   }
 
   /** `topicIds` names the topics whose state is gone. */
@@ -149,13 +149,13 @@ export class StateChanges {
   removeGroup(groupId: string, ticket: Ticket<ShareResult<object>>, now: Now): Effects {
     const effects = new Effects(now)
     const group = this.#emptyGroup(groupId)
-    if (!(group instanceof ShareGroup)) return effects.answer(ticket, group)
+    if (!(group instanceof ShareGroup)) return effects.respond(ticket, group)
     const { initializing, initialized, deleting } = group.stateful
     if (this.#existing([...initializing.keys(), ...initialized.keys(), ...deleting]).length > 0) {
-      return effects.answer(ticket, { ok: false, reason: 'coordinator-not-available' })
+      return effects.respond(ticket, { ok: false, reason: 'coordinator-not-available' })
     }
     effects.records.push(...group.tombstones())
-    return effects.answer(ticket, { ok: true })
+    return effects.respond(ticket, { ok: true })
   }
 
   #finish(
@@ -168,7 +168,7 @@ export class StateChanges {
     const effects = new Effects(now)
     const group = this.#groups.find(groupId, ShareGroup)
     if (!this.#changing.delete(groupId) || group === undefined) {
-      return effects.answer(ticket, { ok: false, reason: 'not-coordinator' })
+      return effects.respond(ticket, { ok: false, reason: 'not-coordinator' })
     }
     const next = copyOf(group.stateful)
     for (const topicId of topicIds) {
@@ -177,7 +177,7 @@ export class StateChanges {
       next.deleting.delete(topicId)
     }
     if (topicIds.length > 0) effects.records.push(this.#recordOf(groupId, next))
-    return effects.answer(ticket, { ok: true })
+    return effects.respond(ticket, { ok: true })
   }
 
   #emptyGroup(groupId: string): ShareGroup | ShareRefused {

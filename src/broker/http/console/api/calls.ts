@@ -83,5 +83,5 @@ export type ChangeName = Exclude<keyof typeof changes, 'previewSchema'>
 
 type Calls = typeof questions & typeof changes
 
-/** The answer of each call, for the page. */
-export type Answers = { [Name in keyof Calls]: Awaited<ReturnType<Calls[Name]>> }
+/** The response of each call, for the page. */
+export type Responses = { [Name in keyof Calls]: Awaited<ReturnType<Calls[Name]>> }

@@ -6,14 +6,14 @@ import {
   withoutStrayBlanks,
 } from '../../../../foundation/base/typed-input/index.ts'
 import type { Acl } from '../../../../foundation/protocol/index.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { type Change, Confirm } from './dialogs.tsx'
 import { counted, visible } from './format.ts'
 import { useLogin } from './login.tsx'
 import { Check, Choice, Field, Problem } from './parts.tsx'
 
 interface Props {
-  readonly acls: Answers['acls']
+  readonly acls: Responses['acls']
 }
 
 const resourceTitles = {
@@ -76,7 +76,7 @@ export function aclText(acl: Acl): string {
 }
 
 /** Says if the ACLs that a dialog replaces or compares with have changed. */
-function useAclChange({ rows }: Answers['acls'], own: Acl | undefined): string | false {
+function useAclChange({ rows }: Responses['acls'], own: Acl | undefined): string | false {
   const now = new Set((usePolled('acls').data?.rows ?? rows)?.map(aclKey))
   if (own !== undefined && !now.has(aclKey(own))) return 'This ACL was deleted.'
   return (now.size !== rows?.length || rows.some((acl) => !now.has(aclKey(acl)))) && 'Other ACLs were added or deleted.'

@@ -1,19 +1,19 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { Answers, ChangeName } from '../api/calls.ts'
+import type { ChangeName, Responses } from '../api/calls.ts'
 import { sentences } from './format.ts'
 import { access, sessionToken, setSessionToken } from './session.ts'
 import { Signal, useSignal } from './signal.ts'
 
-export type { Answers }
+export type { Responses }
 
 const minPauseMs = 3000
 const maxPauseMs = 30_000
 /** Half a percent of the node's time. Cold caches and garbage collection about double that. */
 const pausePerBusyMs = 200
-/** A screen is out of date once its next answer has taken this long. */
+/** A screen is out of date once its next response has taken this long. */
 const patienceMs = 10_000
 
-type Question = Exclude<keyof Answers, ChangeName>
+type Question = Exclude<keyof Responses, ChangeName>
 
 export const noResponse = 'This node does not respond'
 const slowResponse = 'The answer is overdue'
@@ -35,7 +35,7 @@ export class CallError extends Error {
 /** Rises with each change that this page has made, or may have made. Every screen then asks again. */
 export const changeCount = new Signal(0)
 
-/** The node has not answered the last question about its status. No other answer is then current, or asked for. */
+/** The node has not answered the last question about its status. No other response is then current, or asked for. */
 const isNodeSilent = new Signal(false)
 
 /** Asks a question. Throws `CallError`. */
@@ -43,23 +43,23 @@ export async function call<Name extends Question>(
   name: Name,
   input: object,
   signal: AbortSignal | null = null,
-): Promise<Answers[Name]> {
+): Promise<Responses[Name]> {
   return await bodyOf((await post(name, input, signal)).json())
 }
 
-/** The answer of a call that sends bytes. */
+/** The response of a call that sends bytes. */
 export async function callForBytes(name: Question, input: object): Promise<Blob> {
   return await bodyOf((await post(name, input, null)).blob())
 }
 
 /** Only `Confirm` imports this, and passes it on to its dialog. So every change gets the same care. */
-export async function change<Name extends ChangeName>(name: Name, input: object): Promise<Answers[Name]> {
+export async function change<Name extends ChangeName>(name: Name, input: object): Promise<Responses[Name]> {
   // `randomUUID` needs HTTPS.
   const id = crypto.getRandomValues(new Uint32Array(4)).join('-')
   try {
-    const answer = await bodyOf((await post(name, input, null, { 'x-rookery-change': id })).json())
+    const response = await bodyOf((await post(name, input, null, { 'x-rookery-change': id })).json())
     changeCount.value++
-    return answer
+    return response
   } catch (error) {
     if (!(error instanceof CallError && error.isUncertain)) throw error
     changeCount.value++
@@ -82,7 +82,7 @@ export async function signOut(): Promise<void> {
 }
 
 async function post(
-  name: keyof Answers | 'signIn' | 'signOut',
+  name: keyof Responses | 'signIn' | 'signOut',
   input: object,
   signal: AbortSignal | null,
   headers: Readonly<Record<string, string>> = {},
@@ -118,7 +118,7 @@ export async function pause(ms: number): Promise<void> {
 }
 
 export interface Polled<T> {
-  /** The last answer. It stays when a later call fails. */
+  /** The last response. It stays when a later call fails. */
   readonly data?: T | undefined
   readonly error?: string
   /** The error says that the topic or the group does not exist. */
@@ -133,7 +133,7 @@ export interface Polled<T> {
 interface PollOptions {
   /** False delays the first call, so that a costly one does not hold up the first paint. */
   readonly isDue?: boolean
-  /** For an answer that never changes. A failed call is still repeated. */
+  /** For a response that never changes. A failed call is still repeated. */
   readonly isOnce?: boolean
   /** Waits for the other calls with this option. A screen with many would take half of the calls that a node allows. */
   readonly takesTurns?: boolean
@@ -152,8 +152,10 @@ export function usePolled<Name extends Question>(
   name: Name,
   input: object = {},
   { isDue = true, isOnce = false, takesTurns = false }: PollOptions = {},
-): Polled<Answers[Name]> {
-  const [state, setState] = useState<Omit<Polled<Answers[Name]>, 'isCurrent' | 'refresh'> & { inputText?: string }>({})
+): Polled<Responses[Name]> {
+  const [state, setState] = useState<Omit<Polled<Responses[Name]>, 'isCurrent' | 'refresh'> & { inputText?: string }>(
+    {},
+  )
   const [round, setRound] = useState(0)
   const inputText = JSON.stringify(input)
   const changes = useSignal(changeCount)
@@ -166,17 +168,17 @@ export function usePolled<Name extends Question>(
     const markOld = () => update((last) => ({ ...last, isOld: true }))
     const markLate = () => update((last) => (last.data ? { ...last, error: last.error ?? slowResponse } : last))
     const poll = async () => {
-      // The cheapest answer shows what the call costs. The others include the node's other work.
+      // The cheapest response shows what the call costs. The others include the node's other work.
       let pauseMs = maxPauseMs
       let isRepeat = false
-      for (let answers = 0; !left.signal.aborted;) {
+      for (let responses = 0; !left.signal.aborted;) {
         const overdue = isStatus ? undefined : setTimeout(markLate, patienceMs)
         try {
           const ask = () => post(name, { ...JSON.parse(inputText), isRepeat }, left.signal)
           const response = await (takesTurns ? inTurn(ask) : ask())
           const busyMs = Number(/busy;dur=([\d.]+)/.exec(response.headers.get('server-timing') ?? '')?.[1] ?? 0)
           pauseMs = Math.min(pauseMs, Math.max(minPauseMs, busyMs * pausePerBusyMs))
-          answers++
+          responses++
           isRepeat = true
           const data = await bodyOf(response.json())
           update(() => ({ data, inputText }))
@@ -192,7 +194,7 @@ export function usePolled<Name extends Question>(
         } finally {
           clearTimeout(overdue)
         }
-        const waitMs = answers < 2 ? minPauseMs : pauseMs // the first answer includes warming up
+        const waitMs = responses < 2 ? minPauseMs : pauseMs // the first response includes warming up
         const dueMs = Date.now() + waitMs
         await pause(waitMs)
         // The tab was hidden, or the computer slept. The node must not take that time for one in which the page watched.

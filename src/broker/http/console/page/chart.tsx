@@ -101,7 +101,7 @@ export function LagLine({ history }: { history: readonly Sample[] }) {
   return history.length < 2 ? null : <Lines series={series} scale={scaleOf(series)} format={numberText} />
 }
 
-/** The newest value, unless it is from an earlier visit. `nowMs` is the time of the node's answer. */
+/** The newest value, unless it is from an earlier visit. `nowMs` is the time of the node's response. */
 export function presentValue(samples: readonly Sample[], nowMs: number): number | undefined {
   const [timestamp = 0, value] = samples.at(-1) ?? []
   return nowMs - timestamp <= maxPresentAgeMs ? value : undefined

@@ -1,12 +1,12 @@
 import { useState } from 'preact/hooks'
-import type { Answers } from '../api/calls.ts'
+import type { Responses } from '../api/calls.ts'
 import { usePolled } from './calls.ts'
 import { clusterTabs } from './cluster.tsx'
 import { briefList, counted, rateText, sizeText, visible } from './format.ts'
 import { Badge, Check, Heading, Loaded, Meter, Prose, Tabs } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
-type Load = Answers['clients']
+type Load = Responses['clients']
 
 export function ClientsScreen() {
   const [byNode, setByNode] = useState(false)

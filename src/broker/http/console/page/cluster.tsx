@@ -20,7 +20,7 @@ export function ClusterScreen() {
   const disks = usePolled('disks', {}, { isDue: polled.data !== undefined })
   const directories = currentOf(disks)?.directories
   const present = currentOf(polled)
-  // An old answer must not show a node as up, least of all the one that no longer responds.
+  // An old response must not show a node as up, least of all the one that no longer responds.
   const states = polled.data
     ? nodeStatesOf(polled.data).map((state) => (present ? state : { ...state, isUp: null }))
     : []

@@ -1,5 +1,5 @@
 import { link, type Params } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { Chart } from './chart.tsx'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { briefList, counted, durationText, numberText, rateText, visible } from './format.ts'
@@ -8,7 +8,7 @@ import { Facts, Heading, Loaded } from './parts.tsx'
 import { ResetDialog, useGroupNow } from './reset-dialog.tsx'
 import { Names, partitionOrder, Table } from './table.tsx'
 
-type Group = Answers['group']
+type Group = Responses['group']
 type Member = Group['members'][number]
 
 const namesOf = (topicPartitions: Member['targetPartitions']) =>

@@ -1,5 +1,5 @@
 import { link, type Params, replaceAddress } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { LagLine } from './chart.tsx'
 import { briefList, durationText, numberText, visible } from './format.ts'
 import { Badge, Field, Heading, Loaded } from './parts.tsx'
@@ -84,7 +84,7 @@ function GroupList({ screen, params, empty }: { screen: 'groups' | 'readers'; pa
   )
 }
 
-type GroupRow = Answers['groups']['rows'][number]
+type GroupRow = Responses['groups']['rows'][number]
 
 export function groupLink({ groupId }: GroupRow) {
   return <a href={link('group', { group: groupId })}>{visible(groupId).trim() || '(no name)'}</a>

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
-import { type Answers, type Polled, usePolled } from './calls.ts'
+import { type Polled, type Responses, usePolled } from './calls.ts'
 import { Certainty, currentOf, problemsOf } from './certainty.ts'
 import { TrafficCharts } from './chart.tsx'
 import { briefList, durationText, numberText, rateText, sentences, sizeText, visible } from './format.ts'
@@ -69,7 +69,7 @@ export function HomeScreen() {
   )
 }
 
-type Checks = { readonly [Name in 'home' | 'trouble' | 'cluster' | 'disks' | 'transactions']: Polled<Answers[Name]> }
+type Checks = { readonly [Name in 'home' | 'trouble' | 'cluster' | 'disks' | 'transactions']: Polled<Responses[Name]> }
 
 /** The verdict, the count of brokers and the table of nodes all go by these states, so that they agree. */
 function statesOf(home: Checks['home'], cluster: Checks['cluster'], isNodeCurrent: boolean): NodeState[] {
@@ -137,7 +137,7 @@ function Health({ home, trouble, cluster, disks, transactions, states }: Checks 
   )
 }
 
-function LongTransactions({ rows }: Pick<Answers['transactions'], 'rows'>) {
+function LongTransactions({ rows }: Pick<Responses['transactions'], 'rows'>) {
   const { transactionalId, ageMs, topics } = sortedBy(rows, (row) => row.ageMs, true)[0]!
   return (
     <article class="card padded stack cause">
@@ -163,7 +163,7 @@ function Verdict({ tone, title, text }: { tone: 'good' | 'warn' | 'bad' | 'plain
   )
 }
 
-type FiguresProps = Answers['home'] & { readonly states: readonly NodeState[]; readonly onDisk: string }
+type FiguresProps = Responses['home'] & { readonly states: readonly NodeState[]; readonly onDisk: string }
 
 function Figures({ brokers, states, budgetRatio, onDisk, ...home }: FiguresProps) {
   const own = states.filter((state) => brokers.some(({ id }) => id === state.id))

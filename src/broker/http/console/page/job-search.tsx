@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks'
 import { link, type Params } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { Action } from './dialogs.tsx'
 import { sentences, timeText, visible } from './format.ts'
 import { CancelById, FailedActions, JobError, OpenActions } from './job-dialogs.tsx'
 import { Badge, Field, Form, Loaded, Problem, Prose } from './parts.tsx'
 import { Table, Words } from './table.tsx'
 
-type Match = Answers['findJob']['jobs'][number]
+type Match = Responses['findJob']['jobs'][number]
 
 const tones = { done: 'good', failed: 'bad', running: 'accent' } as const
 

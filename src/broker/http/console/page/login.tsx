@@ -1,11 +1,11 @@
 import { createContext, type VNode } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
-import type { Answers } from './calls.ts'
+import type { Responses } from './calls.ts'
 import { Check, Field } from './parts.tsx'
 import { access } from './session.ts'
 
 /** The parts of the node's status that screens and dialogs need. It is empty until the node has answered. */
-export const Abilities = createContext<Partial<Pick<Answers['status'], 'nodeId' | 'needsLogin' | 'hasRegistry'>>>({})
+export const Abilities = createContext<Partial<Pick<Responses['status'], 'nodeId' | 'needsLogin' | 'hasRegistry'>>>({})
 
 const noLogin = { user: '', password: '', isKept: false }
 

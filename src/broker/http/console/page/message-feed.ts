@@ -1,6 +1,6 @@
 import type { Preview } from '../api/preview.ts'
 import { sizeOf } from '../api/range-size.ts'
-import { type Answers, CallError, call, pause } from './calls.ts'
+import { CallError, call, pause, type Responses } from './calls.ts'
 
 export const maxRecords = 500
 const tailIntervalMs = 1000
@@ -16,8 +16,8 @@ export class MessageFeed {
   skipped = 0
   unstable = 0
   reachedTimestamp: number | null = null
-  oversized: Answers['messages']['oversized']
-  /** Partitions that the last answer could not read. */
+  oversized: Responses['messages']['oversized']
+  /** Partitions that the last response could not read. */
   unreadable: readonly number[] = []
   /** Partitions that could not be read when the search began. It never gets to their older messages. */
   leftOut: readonly number[] = []
@@ -37,8 +37,8 @@ export class MessageFeed {
   readonly #query: object
   readonly #onChange: () => void
   readonly #closed = new AbortController()
-  readonly #ends = new Map<number, Answers['messages']['ends'][number]>()
-  #rest: Answers['messages']['rest'] | undefined
+  readonly #ends = new Map<number, Responses['messages']['ends'][number]>()
+  #rest: Responses['messages']['rest'] | undefined
   /** Newer messages than the first record were dropped or skipped. */
   #lacksNewest = false
 
@@ -51,10 +51,10 @@ export class MessageFeed {
     this.isSearching = true
     for (let step = 0; step < maxSearchSteps; step++) {
       this.#onChange()
-      const answer = await this.#ask({ rest: this.#rest }, this.#closed.signal)
-      if (answer === undefined) break
-      this.#addToEnd(answer)
-      if (answer.records.length > 0 || answer.left === 0) break
+      const response = await this.#ask({ rest: this.#rest }, this.#closed.signal)
+      if (response === undefined) break
+      this.#addToEnd(response)
+      if (response.records.length > 0 || response.left === 0) break
     }
     this.isSearching = false
     this.#onChange()
@@ -72,22 +72,22 @@ export class MessageFeed {
     this.#closed.abort()
   }
 
-  #addToEnd(answer: Answers['messages']): void {
+  #addToEnd(response: Responses['messages']): void {
     if (this.#rest === undefined) {
-      this.#noteEnds(answer)
-      this.warning = answer.warning
-      this.leftOut = answer.unreadable
+      this.#noteEnds(response)
+      this.warning = response.warning
+      this.leftOut = response.unreadable
     }
     // A partition that is offline now keeps its place for the next step.
     this.#rest = [
-      ...answer.rest,
-      ...(this.#rest ?? []).filter(({ partition }) => answer.unreadable.includes(partition)),
+      ...response.rest,
+      ...(this.#rest ?? []).filter(({ partition }) => response.unreadable.includes(partition)),
     ]
     this.left = sizeOf(this.#rest)
-    this.reachedTimestamp = answer.reachedTimestamp
-    this.#lacksNewest ||= this.records.length + answer.records.length > maxRecords
+    this.reachedTimestamp = response.reachedTimestamp
+    this.#lacksNewest ||= this.records.length + response.records.length > maxRecords
     this.isTrimmed ||= this.#lacksNewest
-    this.records = [...this.records, ...answer.records].slice(-maxRecords)
+    this.records = [...this.records, ...response.records].slice(-maxRecords)
   }
 
   /** Forgets the messages of a topic that was deleted. */
@@ -100,22 +100,22 @@ export class MessageFeed {
 
   async #addNew(signal: AbortSignal): Promise<void> {
     const leftOut = this.leftOut.map((partition) => ({ partition }))
-    const answer = await this.#ask({ after: [...this.#ends.values()], leftOut }, signal)
-    if (answer !== undefined && this.#rest === undefined) this.#addToEnd(answer)
-    else if (answer !== undefined) {
+    const response = await this.#ask({ after: [...this.#ends.values()], leftOut }, signal)
+    if (response !== undefined && this.#rest === undefined) this.#addToEnd(response)
+    else if (response !== undefined) {
       // After `broker.reset()`, the offsets start again.
-      const restarted = answer.ends.filter(
+      const restarted = response.ends.filter(
         ({ partition, endOffset }) => endOffset < (this.#ends.get(partition)?.endOffset ?? 0),
       )
       const all = [
-        ...answer.records,
+        ...response.records,
         ...this.records.filter((record) => !restarted.some(({ partition }) => partition === record.partition)),
       ]
-      this.#noteEnds(answer)
-      this.skipped += answer.left
-      this.#lacksNewest ||= answer.left > 0
-      if (this.#lacksNewest && answer.records.length > 0) {
-        this.beforeGap.add(answer.records.at(-1)!)
+      this.#noteEnds(response)
+      this.skipped += response.left
+      this.#lacksNewest ||= response.left > 0
+      if (this.#lacksNewest && response.records.length > 0) {
+        this.beforeGap.add(response.records.at(-1)!)
         this.#lacksNewest = false
       }
       this.records = all.slice(0, maxRecords)
@@ -128,7 +128,7 @@ export class MessageFeed {
   }
 
   /** Forgets the messages that were deleted since they were listed. */
-  #dropDeleted({ ends }: Answers['messages']): void {
+  #dropDeleted({ ends }: Responses['messages']): void {
     const firsts = new Map(ends.map(({ partition, nextOffset }) => [partition, nextOffset]))
     this.records = this.records.filter(({ partition, offset }) => offset >= (firsts.get(partition) ?? 0))
     this.#rest = this.#rest?.map((range) => ({
@@ -139,26 +139,26 @@ export class MessageFeed {
     this.isTopicEmpty = sizeOf(ends) === 0
   }
 
-  #noteEnds({ ends }: Answers['messages']): void {
+  #noteEnds({ ends }: Responses['messages']): void {
     for (const end of ends) this.#ends.set(end.partition, end)
   }
 
-  async #ask(position: object, signal: AbortSignal): Promise<Answers['messages'] | undefined> {
+  async #ask(position: object, signal: AbortSignal): Promise<Responses['messages'] | undefined> {
     try {
-      const answer = await call('messages', { ...this.#query, ...position, topicId: this.topicId }, signal)
-      if (answer.topicId !== (this.topicId ?? answer.topicId)) {
+      const response = await call('messages', { ...this.#query, ...position, topicId: this.topicId }, signal)
+      if (response.topicId !== (this.topicId ?? response.topicId)) {
         this.#clear()
         this.isRecreated = true
       }
-      this.topicId = answer.topicId
-      this.#dropDeleted(answer)
+      this.topicId = response.topicId
+      this.#dropDeleted(response)
       this.error = undefined
-      this.searched += answer.searched
-      this.unreadable = answer.unreadable
-      this.unstable = answer.unstable
-      this.oversized ??= answer.oversized
-      this.hasSkippedValues ||= answer.hasSkippedValues
-      return answer
+      this.searched += response.searched
+      this.unreadable = response.unreadable
+      this.unstable = response.unstable
+      this.oversized ??= response.oversized
+      this.hasSkippedValues ||= response.hasSkippedValues
+      return response
     } catch (error) {
       if (error instanceof CallError && error.status === 404) this.#clear()
       if (!signal.aborted) this.error = (error as Error).message

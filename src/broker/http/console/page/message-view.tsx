@@ -3,7 +3,7 @@ import { suggested } from '../../../../foundation/base/suggested-command/index.t
 import type { Match, Message, Preview } from '../api/preview.ts'
 import { link, type Params } from './address.ts'
 import { Bytes, binaryOf, hexOf } from './bytes.tsx'
-import { type Answers, callForBytes, useAction, usePolled } from './calls.ts'
+import { callForBytes, type Responses, useAction, usePolled } from './calls.ts'
 import { Action, Dialog, openDialog } from './dialogs.tsx'
 import { FixtureDialog } from './fixture-dialog.tsx'
 import { counted, sizeText, timeText, visible } from './format.ts'
@@ -145,7 +145,15 @@ function Headers({ record: { headers, headerCount }, mark }: { record: Message; 
 }
 
 /** The key or the value. */
-function Part({ record, part, mark }: { record: Answers['message']; part: 'key' | 'value'; mark: string | undefined }) {
+function Part({
+  record,
+  part,
+  mark,
+}: {
+  record: Responses['message']
+  part: 'key' | 'value'
+  mark: string | undefined
+}) {
   const { topic, topicId, partition, offset, [part]: text, [`${part}Base64` as const]: base64 } = record
   const size = record[`${part}Bytes`]
   const binary = binaryOf(text, base64)

@@ -1,11 +1,11 @@
 import type { ClusterDescription } from '../../../../client/engine/index.ts'
 import { link } from './address.ts'
-import type { Answers } from './calls.ts'
+import type { Responses } from './calls.ts'
 import { sizeText } from './format.ts'
 import { Badge, Meter, Prose } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
-type Directory = Answers['disks']['directories'][number]
+type Directory = Responses['disks']['directories'][number]
 
 export interface NodeState {
   readonly id: number
@@ -25,7 +25,7 @@ export function nodeStatesOf({ nodes, downNodes }: ClusterDescription): NodeStat
 
 interface NodesProps {
   readonly states: readonly NodeState[]
-  readonly addresses: Answers['home']['addresses']
+  readonly addresses: Responses['home']['addresses']
   readonly directories: readonly Directory[] | undefined
   /** Shows only the state and the disk. */
   readonly isBrief?: boolean

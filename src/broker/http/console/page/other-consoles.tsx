@@ -1,7 +1,7 @@
-import type { Answers } from './calls.ts'
+import type { Responses } from './calls.ts'
 
 /** Where to go while this node does not respond. */
-export function OtherConsoles({ consoles }: { consoles: Answers['consoles'] }) {
+export function OtherConsoles({ consoles }: { consoles: Responses['consoles'] }) {
   if (consoles.length === 0) return null
   return (
     <p>

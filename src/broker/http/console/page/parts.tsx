@@ -63,7 +63,7 @@ export function Problem({ text }: { text: string | null | undefined }) {
   ) : null
 }
 
-/** Draws an answer, says what it leaves out, and tells the parts within how certain it is. */
+/** Draws a response, says what it leaves out, and tells the parts within how certain it is. */
 export function Loaded<T>({ from, children }: { from: Polled<T>; children: (data: T) => ComponentChildren }) {
   const { data, error } = from
   return (

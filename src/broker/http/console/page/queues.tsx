@@ -1,12 +1,12 @@
 import { sortedBy } from '../api/order.ts'
 import { link } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { counted, durationText, rateText, visible } from './format.ts'
 import { countOf, countText, jobStates, longestRunMs, stateTitles, stuckMs } from './job-counts.ts'
 import { Badge, Heading, Loaded } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
-type QueueRow = Answers['queues']['rows'][number]
+type QueueRow = Responses['queues']['rows'][number]
 
 const countColumns = jobStates.map(
   (state): Column<QueueRow> => ({

@@ -1,11 +1,11 @@
 import { link } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { clusterTabs } from './cluster.tsx'
 import { numberText, sizeText } from './format.ts'
 import { Badge, Facts, Heading, Loaded, Meter, Prose, Tabs } from './parts.tsx'
 import { partitionOrder, Table } from './table.tsx'
 
-type Move = Answers['reassignments']['moves'][number]
+type Move = Responses['reassignments']['moves'][number]
 
 export function ReassignmentsScreen() {
   const polled = usePolled('reassignments')

@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks'
-import { type Answers, call, usePolled } from './calls.ts'
+import { call, type Responses, usePolled } from './calls.ts'
 import { type Change, Confirm } from './dialogs.tsx'
 import { counted, numberText, visible } from './format.ts'
 import { Choice, Field } from './parts.tsx'
 import { positionHint, readPosition } from './position.ts'
 import { partitionOrder, Table } from './table.tsx'
 
-type Group = Answers['group']
-type Preview = Answers['previewReset']
+type Group = Responses['group']
+type Preview = Responses['previewReset']
 type Positions = readonly Pick<Group['offsets'][number], 'topic' | 'partition' | 'committedOffset'>[]
 
 const targets = Object.entries({ beginning: 'The beginning', end: 'The end', '': 'An offset or a time' })
@@ -37,8 +37,8 @@ export function ResetDialog({ group: shown }: { group: Group }) {
   const show = async () => {
     const to = readPosition('Position', form.target || form.position)
     if ('error' in to) throw new Error(to.error)
-    const answer = await call('previewReset', { group, topic: form.topic || undefined, to: to.text })
-    setChecked({ ...answer, form, meaning: to.meaning })
+    const response = await call('previewReset', { group, topic: form.topic || undefined, to: to.text })
+    setChecked({ ...response, form, meaning: to.meaning })
     return undefined
   }
   const apply = async (change: Change) => {

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { link } from './address.ts'
 import { indentedJson } from './bytes.tsx'
-import { type Answers, call, usePolled } from './calls.ts'
+import { call, type Responses, usePolled } from './calls.ts'
 import { type Change, Confirm } from './dialogs.tsx'
 import { visible, wholeNumberIn } from './format.ts'
 import { useLogin } from './login.tsx'
@@ -10,7 +10,7 @@ import { SchemaDiff } from './schema-diff.tsx'
 
 export const typeTitles = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' }
 
-type Preview = Answers['previewSchema']
+type Preview = Responses['previewSchema']
 type Version = NonNullable<Preview['latest']>
 
 const hints = {

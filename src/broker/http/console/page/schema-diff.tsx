@@ -2,11 +2,11 @@ import { diffArrays } from 'diff'
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { indentedJson } from './bytes.tsx'
-import type { Answers } from './calls.ts'
+import type { Responses } from './calls.ts'
 import { counted, visible } from './format.ts'
 import { Prose } from './parts.tsx'
 
-type Version = NonNullable<Answers['subject']['found']>['shown']
+type Version = NonNullable<Responses['subject']['found']>['shown']
 /** A schema that is not registered yet has no version and no id. */
 type Schema = Pick<Version, 'type' | 'text' | 'references' | 'isCut'> & Partial<Version>
 

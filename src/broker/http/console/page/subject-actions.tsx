@@ -1,6 +1,6 @@
 import { useContext, useState } from 'preact/hooks'
 import { link } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { counted, visible } from './format.ts'
 import { Abilities, useLogin } from './login.tsx'
@@ -8,7 +8,7 @@ import { Choice } from './parts.tsx'
 import { SchemaDialog } from './schema-dialog.tsx'
 
 interface Props {
-  readonly found: NonNullable<Answers['subject']['found']>
+  readonly found: NonNullable<Responses['subject']['found']>
 }
 
 const levelMeanings: Readonly<Record<string, string>> = {
@@ -91,8 +91,8 @@ function DeleteDialog({ found, isWhole }: Props & { isWhole: boolean }) {
   const permanent = isWhole ? liveCount === 0 : shown.isDeleted
   const { login, fields } = useLogin()
   const what = isWhole ? `the ${counted(permanent ? versions.total : liveCount, 'version')}` : `version ${version}`
-  const answer = usePolled('subject', { subject, ...(!isWhole && { version }) }).data
-  const now = answer === undefined || answer.isLoading ? found : answer.found
+  const response = usePolled('subject', { subject, ...(!isWhole && { version }) }).data
+  const now = response === undefined || response.isLoading ? found : response.found
   const hasChanged = isWhole
     ? now?.liveCount !== liveCount || now.lastVersion !== lastVersion
     : now?.shown.isDeleted !== shown.isDeleted || now.shown.id !== id

@@ -2,7 +2,7 @@ import { useMemo } from 'preact/hooks'
 import { suggested } from '../../../../foundation/base/suggested-command/index.ts'
 import { link, type Params, replaceAddress } from './address.ts'
 import { Bytes } from './bytes.tsx'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { counted, visible } from './format.ts'
 import { Badge, Empty, Facts, Heading, Prose } from './parts.tsx'
 import { typeTitles } from './schema-dialog.tsx'
@@ -11,7 +11,7 @@ import { SubjectActions, VersionActions } from './subject-actions.tsx'
 import { SchemasLoaded } from './subjects.tsx'
 import { PagedTable, pagedQuery, Table } from './table.tsx'
 
-type Subject = NonNullable<Answers['subject']['found']>
+type Subject = NonNullable<Responses['subject']['found']>
 
 /** A browser needs seconds to lay out more. */
 const maxShownLength = 200_000

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useRef } from 'preact/hooks'
 import { link } from './address.ts'
-import { type Answers, type Polled, usePolled } from './calls.ts'
+import { type Polled, type Responses, usePolled } from './calls.ts'
 import { Action, type Change, Confirm, Dialog } from './dialogs.tsx'
 import { counted, sizeText } from './format.ts'
 import { Heading, Tabs } from './parts.tsx'
@@ -50,7 +50,7 @@ export function TopicHeading({ topic, topicId, tab, children }: Props) {
 }
 
 /** The sums over a topic's partitions. Each is null if a partition's figure is unknown. */
-export function totalsOf(partitions: Answers['topic']['partitions']): {
+export function totalsOf(partitions: Responses['topic']['partitions']): {
   messages: number | null
   bytes: number | null
 } {
@@ -59,19 +59,19 @@ export function totalsOf(partitions: Answers['topic']['partitions']): {
   return { messages: sum(partitions.map(messageCountOf)), bytes: sum(partitions.map(({ bytes }) => bytes)) }
 }
 
-export function messageCountOf({ firstOffset, endOffset }: Answers['topic']['partitions'][number]): number | null {
+export function messageCountOf({ firstOffset, endOffset }: Responses['topic']['partitions'][number]): number | null {
   return firstOffset === null || endOffset === null ? null : Math.max(0, endOffset - firstOffset)
 }
 
-/** The first answer about a topic, which a dialog shows and acts on. `fate` is that of the messages that come later. */
+/** The first response about a topic, which a dialog shows and acts on. `fate` is that of the messages that come later. */
 function useLoss({ topic, topicId }: Shown, fate: string) {
   const identity = useShownTopic(topic, topicId)
   const now = usePolled('topic', { topic })
-  const first = useRef<Polled<Answers['topic']>>(undefined)
+  const first = useRef<Polled<Responses['topic']>>(undefined)
   if (now.isCurrent) first.current ??= now
   const shown = first.current?.data
-  const endOf = (answer: Answers['topic'] | undefined) =>
-    answer?.partitions.reduce((sum, { endOffset }) => sum + (endOffset ?? Number.NaN), 0) ?? Number.NaN
+  const endOf = (response: Responses['topic'] | undefined) =>
+    response?.partitions.reduce((sum, { endOffset }) => sum + (endOffset ?? Number.NaN), 0) ?? Number.NaN
   const added = endOf(now.data) - endOf(shown)
   const { messages, bytes } = totalsOf(shown?.partitions ?? [])
   const isLoading = first.current === undefined

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { parseWholeNumber } from '../../../../foundation/base/typed-input/index.ts'
 import { link, type Params } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { TrafficCharts } from './chart.tsx'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { counted, numberText, sizeText } from './format.ts'
@@ -11,7 +11,7 @@ import { useShownTopic } from './shown-topic.ts'
 import { type Column, Table } from './table.tsx'
 import { messageCountOf, TopicHeading, totalsOf } from './topic-heading.tsx'
 
-type Partition = Answers['topic']['partitions'][number]
+type Partition = Responses['topic']['partitions'][number]
 
 export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
   const polled = usePolled('topic', { topic })
@@ -137,7 +137,7 @@ function replicaBadges({ replicas, isr, adding }: Partition) {
   })
 }
 
-function AddPartitions({ topic, shown }: { topic: string; shown: Answers['topic'] }) {
+function AddPartitions({ topic, shown }: { topic: string; shown: Responses['topic'] }) {
   const count = shown.partitions.length
   const [text, setText] = useState(String(count + 1))
   const { target, changed } = useShownTopic(topic, shown.topicId)

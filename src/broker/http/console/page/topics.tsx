@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { link, type Params, replaceAddress } from './address.ts'
-import { type Answers, usePolled } from './calls.ts'
+import { type Responses, usePolled } from './calls.ts'
 import { currentOf } from './certainty.ts'
 import { Action, type Change, Confirm } from './dialogs.tsx'
 import { inUnits, numberText, rateText, sizeText, wholeNumberIn } from './format.ts'
@@ -78,14 +78,14 @@ export function TopicsScreen({ params }: { params: Params }) {
   )
 }
 
-function topicState({ offline, underReplicated }: Answers['topics']['rows'][number]) {
+function topicState({ offline, underReplicated }: Responses['topics']['rows'][number]) {
   if (offline > 0) return <Badge tone="bad">{numberText(offline)} offline</Badge>
   if (underReplicated > 0) return <Badge tone="warn">{numberText(underReplicated)} out of sync</Badge>
   return <Badge tone="good">In sync</Badge>
 }
 
 /** `7 d`, `Compacted`, or `Compacted, 7 d, 1 GiB per partition` */
-function retentionText({ retention: { isCompacted, maxMs, maxBytes } }: Answers['topics']['rows'][number]): string {
+function retentionText({ retention: { isCompacted, maxMs, maxBytes } }: Responses['topics']['rows'][number]): string {
   const rules = [
     isCompacted && 'Compacted',
     maxMs !== null && (inUnits('retention.ms', String(maxMs)) ?? `${maxMs} ms`),

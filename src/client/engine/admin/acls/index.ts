@@ -11,9 +11,9 @@ export type { AclFilter }
 export async function listAcls(cluster: Cluster, filters: readonly AclFilter[]): Promise<readonly Acl[]> {
   const found: Acl[] = []
   for (const filter of filters) {
-    const answer = await (await cluster.any()).call(apis.DescribeAcls, encodeFilter(filter))
-    expectNoError('ACLs', answer.errorCode, answer.errorMessage)
-    for (const resource of answer.resources)
+    const response = await (await cluster.any()).call(apis.DescribeAcls, encodeFilter(filter))
+    expectNoError('ACLs', response.errorCode, response.errorMessage)
+    for (const resource of response.resources)
       for (const acl of resource.acls) found.push(decodeAcl({ ...resource, ...acl }))
   }
   return distinctSorted(found)

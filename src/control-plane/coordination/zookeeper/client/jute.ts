@@ -6,9 +6,9 @@ import { type CreateMode, type Operation, type Stat, ZooKeeperError } from './se
  * | frame | fields |
  * |---|---|
  * | handshake | version, last zxid seen, timeout, session id, password, read-only |
- * | its answer | version, timeout (0: the session has expired), session id, password, read-only |
+ * | its response | version, timeout (0: the session has expired), session id, password, read-only |
  * | request | xid, opcode, body |
- * | answer | xid, zxid, error code, body (only without an error) |
+ * | response | xid, zxid, error code, body (only without an error) |
  */
 export const OpCode = {
   create: 1,
@@ -21,7 +21,7 @@ export const OpCode = {
   ping: 11,
   check: 13,
   multi: 14,
-  /** Like `create`, but the answer has a `Stat`. */
+  /** Like `create`, but the response has a `Stat`. */
   create2: 15,
   setWatches: 101,
   closeSession: -11,
@@ -180,7 +180,7 @@ export function handshakeFrame({ id, password, timeoutMs }: Handshake, lastZxid:
   return new JuteWriter().int(0).long(lastZxid).int(timeoutMs).long(id).bytes(password).bool(false).frame()
 }
 
-export function readHandshakeAnswer(reader: JuteReader): Handshake {
+export function readHandshakeResponse(reader: JuteReader): Handshake {
   reader.skip(4) // protocol version
   return { timeoutMs: reader.int(), id: reader.long(), password: reader.bytes() }
 }
@@ -200,7 +200,7 @@ export function writeMulti(writer: JuteWriter, operations: readonly Operation[])
 }
 
 /** The results of a multi, or its first failure. */
-export function readMultiAnswer(reader: JuteReader): (Stat | undefined)[] | { code: number; index: number } {
+export function readMultiResponse(reader: JuteReader): (Stat | undefined)[] | { code: number; index: number } {
   const results: (Stat | undefined)[] = []
   for (;;) {
     const type = reader.int()

@@ -9,13 +9,13 @@ export interface ZooKeeperServer {
 }
 
 /** A list of children may be much larger than any request. */
-const maxAnswerBytes = 64 * 1024 * 1024
+const maxResponseBytes = 64 * 1024 * 1024
 
 /** A TCP connection to one ZooKeeper server, as a queue of frames for one reader. */
 export class ServerConnection {
   readonly address: string
   readonly #socket: Socket
-  readonly #reader = new FrameReader(maxAnswerBytes)
+  readonly #reader = new FrameReader(maxResponseBytes)
   readonly #frames = new Deque<Buffer>()
   #wakeReader: (() => void) | undefined
   #closeReason: string | undefined

@@ -33,7 +33,7 @@ export interface ZooKeeperSession {
 }
 
 /**
- * 'disconnected' comes after two thirds of the timeout without an answer, at the latest. 'expired' comes when a server
+ * 'disconnected' comes after two thirds of the timeout without a response, at the latest. 'expired' comes when a server
  * says so, or after the whole timeout by the monotonic clock (ZOOKEEPER-4508). 'expired' and 'closed' are final.
  */
 export type SessionState = 'connected' | 'disconnected' | 'expired' | 'closed'

@@ -9,8 +9,8 @@ import {
   maxRequestBytes,
   OpCode,
   ResultCode,
-  readHandshakeAnswer,
-  readMultiAnswer,
+  readHandshakeResponse,
+  readMultiResponse,
   readStat,
   watchEvents,
   writeMulti,
@@ -53,7 +53,7 @@ export async function openZooKeeperSession(options: ZooKeeperSessionOptions): Pr
 
 /**
  * Requests beyond these limits wait in the client. A server stops reading from all its clients at 1,000 outstanding
- * requests, and an answer proves the session alive only for the time at which its request was sent.
+ * requests, and a response proves the session alive only for the time at which its request was sent.
  */
 const maxInFlightCount = 256
 const maxInFlightBytes = 1024 * 1024
@@ -66,7 +66,7 @@ interface Request {
   readonly xid: number
   readonly frame: Buffer
   /** Settles the caller's promise. Throws for a malformed body. */
-  readonly answer: (code: number, body: JuteReader) => void
+  readonly respond: (code: number, body: JuteReader) => void
   readonly reject: (error: ZooKeeperError) => void
   sentMs: number
 }
@@ -105,8 +105,8 @@ class ZooKeeperClient implements ZooKeeperSession {
   #lastSentMs = 0
   #lastHeardMs = 0
   /**
-   * One timeout after the newest answered request was sent. Counting from the answer's arrival would let a process
-   * that was paused take old answers in its socket as a sign of life.
+   * One timeout after the newest answered request was sent. Counting from the response's arrival would let a process
+   * that was paused take old responses in its socket as a sign of life.
    */
   #leaseEndMs = Number.POSITIVE_INFINITY
 
@@ -176,7 +176,7 @@ class ZooKeeperClient implements ZooKeeperSession {
   multi(operations: readonly Operation[]): Promise<(Stat | undefined)[]> {
     return this.#call(writeMulti(this.#header(OpCode.multi), operations), (code, body) => {
       if (code !== ResultCode.ok) return refusal(code, 'multi')
-      const result = readMultiAnswer(body)
+      const result = readMultiResponse(body)
       if (Array.isArray(result)) return result
       const operation = operations[result.index]
       return refusal(result.code, `${operation?.type} ${operation?.path}`, result.index)
@@ -238,12 +238,12 @@ class ZooKeeperClient implements ZooKeeperSession {
       if (size > maxRequestBytes) {
         throw new ZooKeeperError('other', `The request has ${size} bytes; ZooKeeper accepts at most ${maxRequestBytes}`)
       }
-      const answer = (code: number, body: JuteReader): void => {
+      const respond = (code: number, body: JuteReader): void => {
         const result = decode(code, body)
         if (result instanceof ZooKeeperError) reject(result)
         else resolve(result)
       }
-      this.#unsent.pushBack({ xid: frame.readInt32BE(4), frame, answer, reject, sentMs: 0 })
+      this.#unsent.pushBack({ xid: frame.readInt32BE(4), frame, respond, reject, sentMs: 0 })
       this.#sendWaiting()
     })
   }
@@ -309,7 +309,7 @@ class ZooKeeperClient implements ZooKeeperSession {
     if (this.#hasEnded()) return
     const sentMs = this.#send(handshakeFrame(this.#session, this.#lastZxid))
     const timer = this.#platform.timers.set(timeoutMs, () => connection.close(`did not respond in ${timeoutMs} ms`))
-    const granted = readHandshakeAnswer(new JuteReader(await connection.receive().finally(() => timer.cancel())))
+    const granted = readHandshakeResponse(new JuteReader(await connection.receive().finally(() => timer.cancel())))
     if (this.#hasEnded()) return
     if (granted.timeoutMs <= 0 && this.id !== 0n) return this.#expire()
     if (this.#nowMs() >= sentMs + granted.timeoutMs) {
@@ -354,7 +354,7 @@ class ZooKeeperClient implements ZooKeeperSession {
       if (code === ResultCode.sessionExpired) this.#expire()
       else if (xid === Xid.notification) this.#onNotification(body)
       else if (xid === Xid.ping) this.#renewLease(this.#pings.popFront())
-      else if (xid !== Xid.setWatches) this.#onAnswer(xid, zxid, code, body)
+      else if (xid !== Xid.setWatches) this.#onResponse(xid, zxid, code, body)
       else if (code !== ResultCode.ok) throw refusal(code, 'setWatches')
     }
   }
@@ -367,10 +367,10 @@ class ZooKeeperClient implements ZooKeeperSession {
     for (const watcher of this.#watches.take(event, path)) if (!this.#hasEnded()) watcher(event, path)
   }
 
-  #onAnswer(xid: number, zxid: bigint, code: number, body: JuteReader): void {
+  #onResponse(xid: number, zxid: bigint, code: number, body: JuteReader): void {
     const request = this.#inFlight.front()
     if (request?.xid !== xid) throw new ZooKeeperError('other', `ZooKeeper responded to request ${xid} out of order`)
-    request.answer(code, body)
+    request.respond(code, body)
     this.#inFlight.popFront()
     this.#inFlightBytes -= request.frame.length
     if (zxid > this.#lastZxid) this.#lastZxid = zxid
@@ -383,7 +383,7 @@ class ZooKeeperClient implements ZooKeeperSession {
   }
 
   #scheduleTick(): void {
-    const connectionDueMs = this.#state === 'connected' ? [this.#pingDueMs(), this.#answerDueMs()] : []
+    const connectionDueMs = this.#state === 'connected' ? [this.#pingDueMs(), this.#responseDueMs()] : []
     const delayMs = Math.max(1, Math.ceil(Math.min(this.#leaseEndMs, ...connectionDueMs) - this.#nowMs()))
     this.#tickTimer?.cancel()
     this.#tickTimer = this.#platform.timers.set(delayMs, () => this.#tick(), { keepsAlive: true })
@@ -395,7 +395,7 @@ class ZooKeeperClient implements ZooKeeperSession {
       this.#expire()
       return
     }
-    if (this.#state === 'connected' && nowMs >= this.#answerDueMs()) {
+    if (this.#state === 'connected' && nowMs >= this.#responseDueMs()) {
       this.#connection?.close(`was silent for ${Math.round(nowMs - this.#lastHeardMs)} ms`)
     } else if (this.#state === 'connected' && nowMs >= this.#pingDueMs()) {
       this.#pings.pushBack(this.#send(new JuteWriter().int(Xid.ping).int(OpCode.ping).frame()))
@@ -407,7 +407,7 @@ class ZooKeeperClient implements ZooKeeperSession {
     return this.#lastSentMs + Math.min(this.timeoutMs / 3, maxPingIntervalMs)
   }
 
-  #answerDueMs(): number {
+  #responseDueMs(): number {
     return this.#lastHeardMs + (2 * this.timeoutMs) / 3
   }
 

@@ -4,7 +4,7 @@ import { OffloadError } from '../../errors.ts'
 import type { Offload, OffloadTask, Payer } from '../../ports.ts'
 import { nativeTimers } from '../native-timers.ts'
 import { moduleExtension } from './module-extension.ts'
-import type { OffloadAnswer, OffloadRequest } from './worker-messages.ts'
+import type { OffloadRequest, OffloadResponse } from './worker-messages.ts'
 
 interface PendingTask extends OffloadRequest {
   /** Holds only this task. */
@@ -71,13 +71,13 @@ export class RealOffload implements Offload {
     const thread = new threads.Worker(new URL(`./offload-worker${moduleExtension}`, import.meta.url), { execArgv: [] })
     const worker: PoolWorker = { thread, task: undefined, idleTimeout: undefined }
     this.#workers.add(worker)
-    thread.on('message', (answer: OffloadAnswer) => {
+    thread.on('message', (response: OffloadResponse) => {
       const task = worker.task
       assert(task !== undefined, 'a worker answers only what it was asked')
       worker.task = undefined
-      task.payer?.chargeWorker(answer.usedMs)
-      if ('error' in answer) task.reject(new OffloadError(answer.error))
-      else task.resolve(answer.result as never)
+      task.payer?.chargeWorker(response.usedMs)
+      if ('error' in response) task.reject(new OffloadError(response.error))
+      else task.resolve(response.result as never)
       this.#next(worker)
     })
     let cause: unknown

@@ -2,14 +2,14 @@ import type { Socket } from 'node:net'
 import type { MessagePort } from 'node:worker_threads'
 import type { LockedPath } from '../disk/locked-paths.ts'
 
-/** A task for a worker. One is under way in each worker at a time, so an answer needs no id. */
+/** A task for a worker. One is under way in each worker at a time, so a response needs no id. */
 export interface OffloadRequest {
   readonly module: string
   readonly name: string
   readonly input: unknown
 }
 
-export type OffloadAnswer = ({ readonly result: unknown } | { readonly error: string }) & { readonly usedMs: number }
+export type OffloadResponse = ({ readonly result: unknown } | { readonly error: string }) & { readonly usedMs: number }
 
 /** The `workerData` of a new thread. */
 export interface ThreadStart {

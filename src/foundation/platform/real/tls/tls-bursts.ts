@@ -1,14 +1,14 @@
 import { nativeTimers } from '../native-timers.ts'
 import { queueMarkBytes } from '../network/tcp.ts'
 
-/** A smaller record is probably all that the peer has sent, so its answer does not wait. */
+/** A smaller record is probably all that the peer has sent, so its response does not wait. */
 const minFirstRecordBytes = 8 * 1024
 
 /**
- * Holds back a socket's write while its records keep arriving, so that the answers to one read leave together.
+ * Holds back a socket's write while its records keep arriving, so that the responses to one read leave together.
  *
  * Node reports each TLS record separately, and finishes one write per socket in a turn of the event loop. The first
- * answer would leave alone, and the others would wait until all sockets were served. No event marks the end of a read,
+ * response would leave alone, and the others would wait until all sockets were served. No event marks the end of a read,
  * so a burst ends with another socket's record, with the turn, or at the size of a plain read.
  */
 export class ReadBursts {

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import type { Answers } from '../../../../../src/broker/http/console/api/calls.ts'
+import type { Responses } from '../../../../../src/broker/http/console/api/calls.ts'
 import { deleteRecords } from '../../../../../src/client/engine/index.ts'
 import { type Broker, startBroker } from '../../../../../src/index.ts'
 import { callConsole, withClient, write } from '../../../../support/http/console.ts'
@@ -112,7 +112,7 @@ test.each(seedsOf(seriesLength(4, 40)))(
         ({ value, isAborted }) => value.includes(query.text ?? '') && (query.uncommitted || !isAborted),
       )
       if (query.from === undefined) left.reverse()
-      let rest: Answers['messages']['rest'] | undefined
+      let rest: Responses['messages']['rest'] | undefined
       do {
         const answer = await callConsole(url, 'messages', { topic, ...query, rest })
         const { records, reachedTimestamp } = answer
@@ -142,7 +142,7 @@ test.each(seedsOf(seriesLength(2, 10)))(
     const committed = (await fill(topic, seed, true)).filter(({ isAborted }) => !isAborted)
     for (const query of [{}, { text: '1' }, { from: 'beginning' }]) {
       const found: string[] = []
-      let rest: Answers['messages']['rest'] | undefined
+      let rest: Responses['messages']['rest'] | undefined
       do {
         const answer = await callConsole(url, 'messages', { topic, ...query, rest })
         // A transaction's marker has the time of today, so a step may add the matches of a partition that seems newer.

@@ -26,7 +26,7 @@ export const groupBugs: Readonly<Record<string, PlantedBug>> = {
     property: 'a new coordinator finds the same group',
     install: () =>
       replacing(ConsumerGroups, 'replay', (replay, [record], groups) => {
-        const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
+        const { responses: answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
         if (record.part === 'epoch' || (answers[0]!.response as { ok: boolean }).ok) replay(record)
       }),
   },

@@ -222,11 +222,11 @@ export class Checker {
 
   /** What a node says must be on its disk already. */
   onSend(node: Observed, message: Message): void {
-    const isPromise = !['preVote', 'preVoteAnswer', 'follow', 'leaderHint'].includes(message.type)
+    const isPromise = !['preVote', 'preVoteResponse', 'follow', 'leaderHint'].includes(message.type)
     this.#require(!isPromise || message.term <= node.disk.term, node, `sent ${message.type} of a term not on its disk`)
     const { directoryId } = node.core
     if (message.type === 'vote') this.#onVote(directoryId, message.term, node.id)
-    if (message.type === 'voteAnswer' && message.granted) this.#onVote(directoryId, message.term, message.to)
+    if (message.type === 'voteResponse' && message.granted) this.#onVote(directoryId, message.term, message.to)
   }
 
   #onVote(voter: Uuid, term: Term, candidate: NodeId): void {

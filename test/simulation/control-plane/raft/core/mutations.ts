@@ -84,7 +84,7 @@ export const mutations: Readonly<Record<string, PlantedBug & { make(): Mutation 
         if (message.type !== 'append' || core.role !== 'leader' || core.term !== message.term) return
         const index = (message.prevIndex + message.entries.length) as LogIndex
         core.step({
-          type: 'appendAnswer',
+          type: 'appendResponse',
           from: message.to,
           fromDirectoryId: core.membership.voters.find(({ id }) => id === message.to)?.directoryId ?? core.directoryId,
           to: message.from,
@@ -172,7 +172,7 @@ export const mutations: Readonly<Record<string, PlantedBug & { make(): Mutation 
     make: () => ({
       alterMessage(core, message) {
         const { voters } = core.membership
-        if (message.type !== 'appendAnswer' || message.rejection !== null) return message
+        if (message.type !== 'appendResponse' || message.rejection !== null) return message
         if (core.role !== 'leader' || voters.some(({ id }) => id === message.from)) return message
         const counted = voters.find(({ id }) => id !== core.id)
         return counted === undefined ? message : { ...message, from: counted.id, fromDirectoryId: counted.directoryId }

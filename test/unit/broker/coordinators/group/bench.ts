@@ -96,7 +96,7 @@ export class Bench {
       else this.#timers.set(key, { atMs: this.now.monotonicMs + delayMs, event })
     }
     if (effects.records.length > 0 && this.refusal !== undefined) {
-      for (const { ticket } of effects.answers) this.#answer(ticket, { ok: false, reason: this.refusal })
+      for (const { ticket } of effects.responses) this.#answer(ticket, { ok: false, reason: this.refusal })
       const undone = effects.onRefused?.(this.refusal, this.now)
       if (undone !== undefined) this.apply({ records: [], answers: [], timers: [], ...undone } as unknown as Effects)
       return
@@ -106,7 +106,7 @@ export class Bench {
       this.log.push({ key, value })
       this.machine.replay(record)
     }
-    for (const { ticket, response } of effects.answers) this.#answer(ticket, response)
+    for (const { ticket, response } of effects.responses) this.#answer(ticket, response)
     this.#checkSize()
   }
 

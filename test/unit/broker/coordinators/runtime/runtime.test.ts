@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import {
-  answer,
   CoordinatorRuntime,
   type Now,
   type Outcome,
   type RecordCodec,
   type RuntimeResult,
+  respond,
   type StateMachine,
   type Ticket,
 } from '../../../../../src/broker/coordinators/runtime/index.ts'
@@ -56,7 +56,7 @@ class Texts implements StateMachine<Entry, string> {
   put(key: string, value: string, ticket: Ticket<string>): Outcome<Entry, string> {
     return {
       records: [{ key, value }],
-      answers: [answer(ticket, `put ${value}`)],
+      responses: [respond(ticket, `put ${value}`)],
       onRefused: () => {
         this.undone++
         return {}
@@ -65,7 +65,7 @@ class Texts implements StateMachine<Entry, string> {
   }
 
   get(key: string, ticket: Ticket<string>): Outcome<Entry, string> {
-    return { answers: [answer(ticket, this.texts.get(key) ?? '-')] }
+    return { responses: [respond(ticket, this.texts.get(key) ?? '-')] }
   }
 }
 

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import {
-  answer,
   CoordinatorRuntime,
   type Leadership,
+  respond,
   type StateMachine,
   type TransactionalState,
 } from '../../../../../src/broker/coordinators/runtime/index.ts'
@@ -57,15 +57,19 @@ async function start() {
     tasks,
     lead,
     plan: (task: string, records: string[]) =>
-      runtime.run(0, 'key', (_machine, _now, ticket) => ({ records, tasks: [task], answers: [answer(ticket, null)] })),
+      runtime.run(0, 'key', (_machine, _now, ticket) => ({
+        records,
+        tasks: [task],
+        responses: [respond(ticket, null)],
+      })),
     write: (word: string, confirm = async (): Promise<Confirmation> => ({ ok: true })) =>
       runtime.runInTransaction(0, 'key', producer, confirm, (_machine, _now, ticket) => ({
         records: [word],
-        answers: [answer(ticket, null)],
+        responses: [respond(ticket, null)],
       })),
     end: (result: 'commit' | 'abort') =>
       runtime.endTransaction(0, { ...producer, result, coordinatorEpoch: 0, transactionVersion: 0 }),
-    read: () => runtime.run(0, 'key', ({ words }, _now, ticket) => ({ answers: [answer(ticket, [...words])] })),
+    read: () => runtime.run(0, 'key', ({ words }, _now, ticket) => ({ responses: [respond(ticket, [...words])] })),
   }
 }
 

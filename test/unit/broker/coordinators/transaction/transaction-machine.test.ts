@@ -22,7 +22,7 @@ const machineIn = (state: Transaction['state']) =>
   machineWith([{ ...current, state, startMs: 70, partitions: new Map([['a', new Set([0])]]) }])
 
 /** The reason of a refusal or 'ok', and then the state of each written record. */
-function summaryOf({ answers, records = [] }: Effects): string {
+function summaryOf({ responses: answers, records = [] }: Effects): string {
   const { reason = 'ok' } = answers![0]!.response as { reason?: string }
   return [reason, ...records.map(({ value }) => value?.state)].join(' ')
 }

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { BrokerLinks } from '../../../../../src/broker/node/inter-broker/broker-links.ts'
 import type { BrokerEpoch, BrokerId } from '../../../../../src/foundation/base/index.ts'
-import { type Answer, KafkaClientError } from '../../../../../src/foundation/network/index.ts'
+import { KafkaClientError, type RequestResult } from '../../../../../src/foundation/network/index.ts'
 import { createRealPlatform, type Platform } from '../../../../../src/foundation/platform/index.ts'
 import { apis, encodeResponse } from '../../../../../src/foundation/protocol/index.ts'
 import { answeringServer } from '../../../../support/fakes/answering-server.ts'
@@ -16,7 +16,7 @@ async function startPeer() {
     handle: (frame, connection) => {
       peer.callers.add(connection.peer)
       if (peer.isClosing) return { close: 'The test asks for it' }
-      if (frame.readInt16BE(0) !== apis.ApiVersions.key) return new Promise<Answer>(() => {})
+      if (frame.readInt16BE(0) !== apis.ApiVersions.key) return new Promise<RequestResult>(() => {})
       return {
         chunks: encodeResponse(apis.ApiVersions.response, 0, frame.readInt32BE(4), { errorCode: 0, apiKeys: [] }),
       }

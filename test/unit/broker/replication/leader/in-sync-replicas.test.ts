@@ -81,7 +81,7 @@ describe('InSyncReplicas', () => {
     replicas.onFetch(fetch(b, 120), 120, 1)
     expect(replicas.shrink(120, 2000, maxLagMs)).toBe(true)
     expect(replicas.maximal).toEqual([1, 2, 3])
-    replicas.onAnswer(replicas.wanted!, { ok: true, isr: [leader, b], partitionEpoch: 8 as PartitionEpoch })
+    replicas.onResponse(replicas.wanted!, { ok: true, isr: [leader, b], partitionEpoch: 8 as PartitionEpoch })
     expect(replicas.maximal).toEqual([1, 2])
     expect(replicas.partitionEpoch).toBe(8)
   })
@@ -93,7 +93,7 @@ describe('InSyncReplicas', () => {
     expect(replicas.expand(b, 100, anyone)).toBe(true)
     expect(replicas.expand(c, 100, anyone)).toBe(false)
     const asked = replicas.wanted!
-    replicas.onAnswer(asked, { ok: false, reason: 'outdated' })
+    replicas.onResponse(asked, { ok: false, reason: 'outdated' })
     expect(replicas.maximal).toEqual([1, 2]) // it may have been made so
     replicas.applyImage(image([1, 3], 8))
     expect(replicas.maximal).toEqual([1, 3])
@@ -104,7 +104,7 @@ describe('InSyncReplicas', () => {
     const replicas = led([1])
     replicas.onFetch(fetch(b, 100), 100, 1)
     expect(replicas.expand(b, 100, anyone)).toBe(true)
-    replicas.onAnswer(replicas.wanted!, { ok: false, reason: 'refused' })
+    replicas.onResponse(replicas.wanted!, { ok: false, reason: 'refused' })
     expect(replicas.maximal).toEqual([1])
   })
 
@@ -114,7 +114,7 @@ describe('InSyncReplicas', () => {
     expect(replicas.expand(b, 100, anyone)).toBe(true)
     const asked = replicas.wanted!
     replicas.applyImage(image([1, 3], 9))
-    replicas.onAnswer(asked, { ok: true, isr: [leader, b], partitionEpoch: 8 as PartitionEpoch })
+    replicas.onResponse(asked, { ok: true, isr: [leader, b], partitionEpoch: 8 as PartitionEpoch })
     expect({ isr: replicas.committed, epoch: replicas.partitionEpoch }).toEqual({ isr: [1, 3], epoch: 9 })
   })
 
@@ -150,7 +150,7 @@ describe('InSyncReplicas', () => {
     const recovering = image([1], 7, { leaderRecoveryState: 'recovering' })
     const replicas = new InSyncReplicas(recovering, leader, 100, 0)
     expect([replicas.recover(), replicas.recover()]).toEqual([true, false])
-    replicas.onAnswer(replicas.wanted!, { ok: true, isr: [leader], partitionEpoch: 8 as PartitionEpoch })
+    replicas.onResponse(replicas.wanted!, { ok: true, isr: [leader], partitionEpoch: 8 as PartitionEpoch })
     expect(replicas.recover()).toBe(false)
     expect(led().recover()).toBe(false)
   })
@@ -177,8 +177,8 @@ describe('InSyncReplicas', () => {
           else if (kind === 'shrink') replicas.shrink(140, nowMs, maxLagMs)
           else if (wanted === undefined) continue
           else if (kind === 'accept') {
-            replicas.onAnswer(wanted, { ok: true, isr: wanted.isr, partitionEpoch: ++epoch as PartitionEpoch })
-          } else if (kind === 'refuse') replicas.onAnswer(wanted, { ok: false, reason: 'refused' })
+            replicas.onResponse(wanted, { ok: true, isr: wanted.isr, partitionEpoch: ++epoch as PartitionEpoch })
+          } else if (kind === 'refuse') replicas.onResponse(wanted, { ok: false, reason: 'refused' })
           else replicas.applyImage(image([1], ++epoch))
           expect(replicas.committed).toContain(leader)
           expect(replicas.maximal).toEqual(
@@ -201,7 +201,7 @@ test('a replica that is being added counts for the majority only once it has bee
 test('a leader learns the ELR from metadata whose ISR it knows from the answer already', () => {
   const inSync = new InSyncReplicas(image([1, 2, 3], 0), leader, 0, 0)
   inSync.shrink(5, 2 * maxLagMs, maxLagMs)
-  inSync.onAnswer(inSync.wanted!, { ok: true, isr: [leader], partitionEpoch: 1 as PartitionEpoch })
+  inSync.onResponse(inSync.wanted!, { ok: true, isr: [leader], partitionEpoch: 1 as PartitionEpoch })
   expect([inSync.mayLead(b), inSync.mayLead(c)]).toEqual([true, true])
   inSync.applyImage(image([1], 1, { elr: [b] }))
   expect([inSync.mayLead(b), inSync.mayLead(c)]).toEqual([true, false])
@@ -244,10 +244,10 @@ test('a pending change excludes others, and outlasts old metadata and the answer
     false,
   ])
   inSync.applyImage(image([1, 2, 3], 7))
-  inSync.onAnswer({ ...wanted }, { ok: false, reason: 'refused' })
+  inSync.onResponse({ ...wanted }, { ok: false, reason: 'refused' })
   expect(inSync.wanted).toBe(wanted)
   // An answer without a new partition epoch has changed nothing.
-  inSync.onAnswer(wanted, { ok: true, ...wanted })
+  inSync.onResponse(wanted, { ok: true, ...wanted })
   expect([inSync.wanted, inSync.committed]).toEqual([undefined, [1, 2, 3]])
 })
 

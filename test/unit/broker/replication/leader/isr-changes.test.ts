@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import type { IsrAnswer } from '../../../../../src/broker/replication/leader/in-sync-replicas.ts'
+import type { IsrResult } from '../../../../../src/broker/replication/leader/in-sync-replicas.ts'
 import { type IsrChangeRequest, IsrChanges } from '../../../../../src/broker/replication/leader/isr-changes.ts'
 import type { BrokerId, LeaderEpoch, PartitionEpoch, Uuid } from '../../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
@@ -18,7 +18,7 @@ function change(partition: number, partitionEpoch = 0): IsrChangeRequest {
   }
 }
 
-const accepted: IsrAnswer = { ok: true, isr: [1 as BrokerId], partitionEpoch: 1 as PartitionEpoch }
+const accepted: IsrResult = { ok: true, isr: [1 as BrokerId], partitionEpoch: 1 as PartitionEpoch }
 
 /** A controller whose answers the test gives. */
 function setUp() {
@@ -26,7 +26,7 @@ function setUp() {
   const info = vi.fn()
   const asked: {
     changes: readonly IsrChangeRequest[]
-    answer: (answers: (IsrAnswer | 'retry')[]) => void
+    answer: (answers: (IsrResult | 'retry')[]) => void
     fail: () => void
   }[] = []
   const changes = new IsrChanges(
@@ -37,7 +37,7 @@ function setUp() {
     time,
     { ...silentLogger, info },
   )
-  const answers: [partition: number, answer: IsrAnswer][] = []
+  const answers: [partition: number, answer: IsrResult][] = []
   const request = (partition: number, partitionEpoch = 0) =>
     changes.request(change(partition, partitionEpoch), (answer) => answers.push([partition, answer]), `t-${partition}`)
   const pass = async (ms: number) => {

@@ -138,7 +138,7 @@ test('a leader asks to remove a lagging follower, and commits without it once th
   leadership.shrinkIsr(1000)
   expect([leader.requestIsr.mock.calls.length, leadership.isFailing]).toEqual([1, false])
   const wanted = leadership.inSync.wanted!
-  leadership.onIsrAnswer(wanted, { ok: true, isr: wanted.isr, partitionEpoch: 2 as never })
+  leadership.onIsrResult(wanted, { ok: true, isr: wanted.isr, partitionEpoch: 2 as never })
   expect(leader.moveHighWatermark.mock.calls).toEqual([[100]])
 })
 

@@ -38,7 +38,7 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTim
     minInSyncReplicas: () => minIsr,
     requestIsr() {
       const wanted = inSync.wanted!
-      inSync.onAnswer(wanted, {
+      inSync.onResponse(wanted, {
         ok: true,
         isr: wanted.isr,
         partitionEpoch: (wanted.partitionEpoch + 1) as PartitionEpoch,
@@ -180,7 +180,7 @@ test('a slow follower leaves as soon as a pending change is answered, and gets i
   const { inSync } = leader
   const requestIsr = vi.spyOn(leader, 'requestIsr').mockReturnValue()
   const countAfterRefusal = (ms: number) => {
-    inSync.onAnswer(inSync.wanted!, { ok: false, reason: 'refused' })
+    inSync.onResponse(inSync.wanted!, { ok: false, reason: 'refused' })
     run(ms, [second])
     return requestIsr.mock.calls.length
   }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import {
   type AppendOutcome,
-  type ControllerAnswer,
   ControllerLoop,
+  type ControllerResponse,
   createTopics,
   fenceBroker,
 } from '../../../../../src/control-plane/controller/index.ts'
@@ -65,7 +65,7 @@ async function outcomeOf<T>(promise: Promise<T>): Promise<T | 'waiting'> {
   return await Promise.race([promise, waiting])
 }
 
-function reasonOf(answer: ControllerAnswer<readonly { ok: boolean }[]> | 'waiting') {
+function reasonOf(answer: ControllerResponse<readonly { ok: boolean }[]> | 'waiting') {
   if (answer === 'waiting' || !answer.ok) return answer
   return answer.response.map(({ ok }) => ok)
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import {
-  decodeAnswer,
   decodeRequest,
+  decodeResponse,
   encodeBody,
 } from '../../../../../src/control-plane/coordination/peers/controller-codec.ts'
 import { RpcError } from '../../../../../src/control-plane/rpc/index.ts'
@@ -157,6 +157,6 @@ describe('a request to a controller on another node', () => {
 
   test('an answer is the same here, Maps and all', () => {
     const answer = [{ ok: true, name: 'orders', topicId, sizes: new Map([[1, 2]]), nothing: null }]
-    expect(decodeAnswer(encodeBody(answer), 'createTopics')).toEqual(answer)
+    expect(decodeResponse(encodeBody(answer), 'createTopics')).toEqual(answer)
   })
 })

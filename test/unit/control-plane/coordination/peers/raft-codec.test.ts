@@ -27,8 +27,8 @@ const header = fc.record({
 const bodies = {
   preVote: { lastIndex: index, lastTerm: index, isTransfer: fc.boolean() },
   vote: { lastIndex: index, lastTerm: index, isTransfer: fc.boolean() },
-  preVoteAnswer: { granted: fc.boolean() },
-  voteAnswer: { granted: fc.boolean() },
+  preVoteResponse: { granted: fc.boolean() },
+  voteResponse: { granted: fc.boolean() },
   append: {
     prevIndex: fc.nat(1_000_000),
     prevTerm: index,
@@ -38,11 +38,11 @@ const bodies = {
       maxLength: 4,
     }),
   },
-  appendAnswer: { index, rejection: fc.option(fc.record({ hintIndex: index, hintTerm: index })) },
+  appendResponse: { index, rejection: fc.option(fc.record({ hintIndex: index, hintTerm: index })) },
   heartbeat: { commitIndex: index, commitTerm: index },
-  heartbeatAnswer: { isWriting: fc.constant(true) },
+  heartbeatResponse: { isWriting: fc.constant(true) },
   snapshotChunk: { header, offset: fc.nat(900), data: bytes, crc },
-  snapshotChunkAnswer: { index, nextOffset: index },
+  snapshotChunkResponse: { index, nextOffset: index },
   timeoutNow: { lastIndex: index, lastTerm: index },
   follow: { lastIndex: index },
   leaderHint: { leader: voter },
@@ -92,7 +92,7 @@ describe("Raft's messages", () => {
   } as unknown as Message
 
   test('keep the news that a log has diverged', () => {
-    const answer = { type: 'appendAnswer', index: 0, rejection: { hintIndex: 0, hintTerm: 0 } }
+    const answer = { type: 'appendResponse', index: 0, rejection: { hintIndex: 0, hintTerm: 0 } }
     for (const body of [answer, { type: 'heartbeat', commitIndex: 0, commitTerm: 0 }]) {
       const each = { ...envelope, ...body, isDiverged: true } as Message
       expect(overTheWire(each)).toEqual(each)

@@ -21,7 +21,7 @@ function isAdmitted(type: Message['type'], lastIndex: number, registration: obje
   return guardOf(lastIndex).admits(message(type, 2), guardOf(30, registration).onSend(message(type, 2)))
 }
 
-test.each(['preVote', 'vote', 'preVoteAnswer', 'voteAnswer'] as const)('a rolled-back voter drops a %s', (type) => {
+test.each(['preVote', 'vote', 'preVoteResponse', 'voteResponse'] as const)('a rolled-back voter drops a %s', (type) => {
   expect(isAdmitted(type, 19)).toBe(false)
   expect(isAdmitted(type, 19, { fenced: true, inControlledShutdown: true })).toBe(false)
   expect(isAdmitted(type, 20)).toBe(true)
@@ -41,7 +41,7 @@ test('a rolled-back voter that has heard all voters supports only the newest log
   expect(guard.admits(message('preVote', 3, 30), 20)).toBe(false)
   // Voter 2 lags too, and knows nothing of the rollback.
   expect(guard.admits(message('preVote', 2, 15), 0)).toBe(false)
-  expect(guard.admits(message('preVoteAnswer', 2), 0)).toBe(false)
+  expect(guard.admits(message('preVoteResponse', 2), 0)).toBe(false)
   expect(guard.admits(message('preVote', 3, 30), 20)).toBe(true)
   expect(guard.admits(message('vote', 3, 30), 20)).toBe(true)
 })
@@ -51,10 +51,10 @@ test('a voter of another history does not keep a later term from winning', () =>
   guard.onSend(message('preVote', 1, 10, 2))
   guard.admits(message('preVote', 3, 30), 20)
   expect(guard.admits(message('preVote', 2, 10, 2), 0)).toBe(true)
-  expect(guard.admits(message('preVoteAnswer', 2), 0)).toBe(true)
+  expect(guard.admits(message('preVoteResponse', 2), 0)).toBe(true)
 })
 
-test.each(['heartbeat', 'heartbeatAnswer'] as const)("a voter forgets a peer's index at a %s", (type) => {
+test.each(['heartbeat', 'heartbeatResponse'] as const)("a voter forgets a peer's index at a %s", (type) => {
   const guard = guardOf(10)
   guard.admits(message('preVote', 3, 30), 20)
   guard.admits(message(type, 2), 0)

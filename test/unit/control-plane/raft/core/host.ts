@@ -136,7 +136,7 @@ export class Host {
   /** The nodes in `responding` answer a heartbeat before each tick. Returns the messages sent. */
   tick(count: number, responding: readonly number[] = []): Message[] {
     return Array.from({ length: count }, () => {
-      for (const from of responding) this.step(from, 'heartbeatAnswer')
+      for (const from of responding) this.step(from, 'heartbeatResponse')
       this.core.tick()
       return this.settle()
     }).flat()
@@ -148,7 +148,7 @@ export class Host {
     const grant = { term: this.core.term + 1, granted: true }
     this.core.campaign()
     this.settle()
-    for (const type of ['preVoteAnswer', 'voteAnswer'] as const) {
+    for (const type of ['preVoteResponse', 'voteResponse'] as const) {
       for (const voter of others) this.receive(voter.id, type, grant)
     }
     expect(this.core.role).toBe('leader')
@@ -157,11 +157,11 @@ export class Host {
 
   /** `from` says that it has all up to `index`. */
   acknowledge(from: number, index: number): void {
-    this.step(from, 'appendAnswer', { index })
+    this.step(from, 'appendResponse', { index })
   }
 
   reject(from: number, index: number, hintIndex: number, hintTerm: number): void {
-    this.step(from, 'appendAnswer', { index, rejection: { hintIndex, hintTerm } })
+    this.step(from, 'appendResponse', { index, rejection: { hintIndex, hintTerm } })
   }
 
   propose(...texts: string[]): void {

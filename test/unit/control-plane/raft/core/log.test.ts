@@ -72,7 +72,7 @@ describe("a leader's snapshot", () => {
   test('is acknowledged to nobody if the leader was lost meanwhile', () => {
     const host = new Host()
     host.core.step(chunkOf(snapshot))
-    expect(host.receive(3, 'heartbeatAnswer', { term: 6 })).toEqual([])
+    expect(host.receive(3, 'heartbeatResponse', { term: 6 })).toEqual([])
     expect(host.durable.snapshot.index).toBe(2)
   })
 })

@@ -23,7 +23,7 @@ describe('the election timer', () => {
     ['heartbeat', {}],
     ['append', {}],
     ['snapshotChunk', chunkOf(snapshotAt(3, 5))],
-    ['appendAnswer', { term: 6 }],
+    ['appendResponse', { term: 6 }],
   ] as const)('restarts at a message of the type %s', (type, fields) => {
     const host = followerOfNode2()
     host.tick(5)
@@ -61,7 +61,7 @@ describe('the election timer', () => {
     const host = new Host({ random })
     host.core.campaignSoon()
     host.tick(4)
-    host.receive(2, 'preVoteAnswer', { term: 1, granted: true })
+    host.receive(2, 'preVoteResponse', { term: 1, granted: true })
     expect(ticksUntilCampaign(host)).toBe(7)
   })
 
@@ -76,7 +76,7 @@ describe('the election timer', () => {
   test('has its full length when the winner of a quick campaign steps down', () => {
     const host = new Host({ random })
     host.core.campaignSoon()
-    host.lead().receive(2, 'heartbeatAnswer', { term: 2 })
+    host.lead().receive(2, 'heartbeatResponse', { term: 2 })
     expect(ticksUntilCampaign(host)).toBe(19)
   })
 })
@@ -86,7 +86,7 @@ describe('a campaign', () => {
     const host = new Host({ voters: 5 })
     for (const from of [2, 3]) {
       host.core.campaign()
-      host.receive(from, 'preVoteAnswer', { term: 1, granted: true })
+      host.receive(from, 'preVoteResponse', { term: 1, granted: true })
     }
     expect(host.core.role).toBe('preCandidate')
   })
@@ -95,8 +95,8 @@ describe('a campaign', () => {
     const host = new Host()
     host.core.campaign()
     const earlier = host.core.ready()!
-    host.step(2, 'preVoteAnswer', { term: 1, granted: true })
-    host.step(2, 'voteAnswer', { granted: true })
+    host.step(2, 'preVoteResponse', { term: 1, granted: true })
+    host.step(2, 'voteResponse', { granted: true })
     host.finish(earlier)
     expect(host.core.role).toBe('candidate')
     host.settle()
@@ -106,7 +106,7 @@ describe('a campaign', () => {
   test('repeats its request only to a reconnected voter that has not responded', () => {
     const host = new Host()
     host.core.campaign()
-    host.receive(2, 'preVoteAnswer', { granted: false })
+    host.receive(2, 'preVoteResponse', { granted: false })
     for (const node of [2, 3, 9]) host.core.reportReachable(id(node))
     expect(host.settle()).toMatchObject([{ type: 'preVote', to: 3 }])
   })
@@ -143,8 +143,8 @@ describe('a request for a pre-vote', () => {
 })
 
 test.each([
-  ['preVote', [{ type: 'preVoteAnswer', term: 5, granted: false }]],
-  ['snapshotChunk', [{ type: 'heartbeatAnswer', term: 5 }]],
+  ['preVote', [{ type: 'preVoteResponse', term: 5, granted: false }]],
+  ['snapshotChunk', [{ type: 'heartbeatResponse', term: 5 }]],
   ['vote', []],
 ] as const)('a %s of an old term gets the response %j', (type, response) => {
   expect(followerOfNode2().receive(3, type, { term: 4 })).toMatchObject(response)
@@ -165,7 +165,7 @@ test('a deposed leader keeps nothing of its term, and refuses the work of a lead
   expect(host.hardState).toMatchObject({ votedFor: 1, votedDirectoryId: zeroUuid })
   core.propose([{ type: 'data', data: Buffer.alloc(5) }])
   core.transferLeadership(id(2))
-  expect(host.receive(3, 'heartbeatAnswer', { term: 2 })).toEqual([])
+  expect(host.receive(3, 'heartbeatResponse', { term: 2 })).toEqual([])
   core.admit(id(9), zeroUuid)
   expect(host.hardState).toMatchObject({ votedFor: null, votedDirectoryId: null })
   expect([core.followers.size, core.transferTarget, core.uncommittedBytes]).toEqual([0, null, 0])
@@ -185,10 +185,10 @@ describe('a leadership transfer', () => {
     const host = new Host().lead()
     const { core } = host
     expect([2, 2, 3].map((to) => core.transferLeadership(id(to)))).toEqual([undefined, undefined, 'busy'])
-    expect(receiversOf(host.receive(3, 'appendAnswer', { index: 1 }), 'timeoutNow')).toEqual([])
-    expect(receiversOf(host.receive(2, 'appendAnswer', { index: 1 }), 'timeoutNow')).toEqual([2])
+    expect(receiversOf(host.receive(3, 'appendResponse', { index: 1 }), 'timeoutNow')).toEqual([])
+    expect(receiversOf(host.receive(2, 'appendResponse', { index: 1 }), 'timeoutNow')).toEqual([2])
     core.reportUnreachable(id(2))
-    expect(host.receive(2, 'appendAnswer', { index: 1 })).toEqual([])
+    expect(host.receive(2, 'appendResponse', { index: 1 })).toEqual([])
     host.tick(9, [3])
     expect(core.transferTarget).toBe(2)
     host.tick(1)
@@ -216,8 +216,8 @@ describe('a leadership transfer', () => {
     const host = new Host().lead()
     host.acknowledge(2, 1)
     host.core.changeMembership({ voters: membershipOf(3).voters.slice(1) })
-    host.receive(2, 'appendAnswer', { index: 2 })
-    expect(receiversOf(host.receive(3, 'appendAnswer', { index: 2 }), 'timeoutNow')).toEqual([2])
+    host.receive(2, 'appendResponse', { index: 2 })
+    expect(receiversOf(host.receive(3, 'appendResponse', { index: 2 }), 'timeoutNow')).toEqual([2])
     expect(host.core.role).toBe('follower')
   })
 })

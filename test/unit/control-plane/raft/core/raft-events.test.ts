@@ -17,8 +17,8 @@ test('an election after a crash names each step, and remembers why it began', ()
   const host = followerOfNode2()
   host.core.forgetLeader(id(2), 'leader-crashed')
   host.tick(3)
-  host.receive(3, 'preVoteAnswer', { term: 6, granted: true })
-  host.receive(3, 'voteAnswer', { term: 6, granted: true })
+  host.receive(3, 'preVoteResponse', { term: 6, granted: true })
+  host.receive(3, 'voteResponse', { term: 6, granted: true })
   expect(host.core.takeEvents()).toEqual([
     { type: 'role', term: 5, role: 'follower', leaderId: null, cause: 'leader-crashed' },
     { type: 'role', term: 5, role: 'preCandidate', leaderId: null, cause: 'no-leader' },

@@ -20,7 +20,7 @@ describe('a candidate', () => {
     host.core.campaign()
     host.settle()
     host.core.step({
-      type: 'voteAnswer',
+      type: 'voteResponse',
       from: id(3),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -31,7 +31,7 @@ describe('a candidate', () => {
     // The grant of the campaign before is of no use to the one that follows.
     host.core.campaign()
     host.core.step({
-      type: 'preVoteAnswer',
+      type: 'preVoteResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -39,7 +39,7 @@ describe('a candidate', () => {
       granted: true,
     })
     host.core.step({
-      type: 'preVoteAnswer',
+      type: 'preVoteResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -48,7 +48,7 @@ describe('a candidate', () => {
     })
     expect([host.core.role, host.core.term]).toEqual(['preCandidate', 5])
     host.core.step({
-      type: 'preVoteAnswer',
+      type: 'preVoteResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -62,7 +62,7 @@ describe('a candidate', () => {
     const host = new Host()
     host.core.campaign()
     host.core.step({
-      type: 'preVoteAnswer',
+      type: 'preVoteResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -76,7 +76,7 @@ describe('a candidate', () => {
     const host = new Host()
     host.core.campaign()
     host.core.step({
-      type: 'preVoteAnswer',
+      type: 'preVoteResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(3),
@@ -92,7 +92,7 @@ describe('a candidate', () => {
     host.settle()
     for (const from of [2, 3]) {
       host.core.step({
-        type: 'preVoteAnswer',
+        type: 'preVoteResponse',
         from: id(from),
         fromDirectoryId: zeroUuid,
         to: id(1),
@@ -104,7 +104,7 @@ describe('a candidate', () => {
     expect(ready).toMatchObject({ hardState: { term: 1, votedFor: 1 }, mustSync: true })
     for (const from of [2, 2, 2, 3]) {
       host.core.step({
-        type: 'voteAnswer',
+        type: 'voteResponse',
         from: id(from),
         fromDirectoryId: zeroUuid,
         to: id(1),
@@ -157,7 +157,7 @@ describe('a voter', () => {
         isTransfer: false,
       })
     }
-    const granted = host.settle().filter((message) => message.type === 'preVoteAnswer' && message.granted)
+    const granted = host.settle().filter((message) => message.type === 'preVoteResponse' && message.granted)
     expect(granted).toHaveLength(9)
     host.core.tick()
     expect(host.core.role).toBe('preCandidate')
@@ -176,7 +176,7 @@ describe('a voter', () => {
         lastTerm: term(0),
         isTransfer: false,
       })
-      return host.settle().map((message) => message.type === 'voteAnswer' && message.granted)
+      return host.settle().map((message) => message.type === 'voteResponse' && message.granted)
     }
     expect([ask(2), ask(3), ask(2)]).toEqual([[true], [false], [true]])
   })
@@ -207,10 +207,10 @@ describe('a leader', () => {
     const before = host.core.term
     for (const from of [4, 5]) {
       const envelope = { from: id(from), fromDirectoryId: zeroUuid, to: id(1) } as const
-      host.core.step({ type: 'preVoteAnswer', ...envelope, term: before, granted: true })
-      host.core.step({ type: 'preVoteAnswer', ...envelope, term: term(before + 1), granted: true })
-      host.core.step({ type: 'voteAnswer', ...envelope, term: before, granted: true })
-      host.core.step({ type: 'voteAnswer', ...envelope, term: before, granted: false })
+      host.core.step({ type: 'preVoteResponse', ...envelope, term: before, granted: true })
+      host.core.step({ type: 'preVoteResponse', ...envelope, term: term(before + 1), granted: true })
+      host.core.step({ type: 'voteResponse', ...envelope, term: before, granted: true })
+      host.core.step({ type: 'voteResponse', ...envelope, term: before, granted: false })
     }
     expect([host.core.role, host.core.term]).toEqual(['leader', before])
     expect(host.settle()).toEqual([])
@@ -245,7 +245,7 @@ describe('a leader', () => {
     host.settle()
     host.reject(2, 1, 0, 0)
     host.core.step({
-      type: 'heartbeatAnswer',
+      type: 'heartbeatResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -269,7 +269,7 @@ describe('a leader', () => {
     host.reject(2, 10, 4, 1)
     host.settle()
     const sender = { from: id(2), fromDirectoryId: zeroUuid, to: id(1), term: host.core.term }
-    host.core.step({ type: 'heartbeatAnswer', ...sender })
+    host.core.step({ type: 'heartbeatResponse', ...sender })
     expect(host.settle()).toMatchObject([{ type: 'append', to: 2, prevIndex: 4 }])
     expect([host.core.progressOf(id(2))?.matchIndex, host.core.commitIndex]).toEqual([0, 10])
   })
@@ -340,7 +340,7 @@ describe('a leader', () => {
     host.propose('a')
     host.settle()
     host.core.step({
-      type: 'appendAnswer',
+      type: 'appendResponse',
       from: id(2),
       fromDirectoryId: zeroUuid,
       to: id(1),
@@ -371,7 +371,7 @@ describe('a follower', () => {
 
   test('commits and acknowledges only up to the last entry that the append request verified', () => {
     const host = new Host({ entries: Array.from({ length: 8 }, (_, i) => entry(i + 1, 1)) })
-    expect(append(host, 2, 1, [entry(3, 1)], 8)).toMatchObject([{ type: 'appendAnswer', index: 3, rejection: null }])
+    expect(append(host, 2, 1, [entry(3, 1)], 8)).toMatchObject([{ type: 'appendResponse', index: 3, rejection: null }])
     expect(host.core.commitIndex).toBe(3)
     expect(host.log.lastIndex).toBe(8)
   })
@@ -418,11 +418,11 @@ describe('a follower', () => {
       host.core.step(chunkOf(snapshot))
       return host.settle().at(-1)
     }
-    expect(offer(1, 1)).toMatchObject({ type: 'appendAnswer', index: 2 })
-    expect(offer(6, 1)).toMatchObject({ type: 'appendAnswer', index: 6 })
+    expect(offer(1, 1)).toMatchObject({ type: 'appendResponse', index: 2 })
+    expect(offer(6, 1)).toMatchObject({ type: 'appendResponse', index: 6 })
     expect([host.log.firstIndex, host.log.lastIndex, host.core.commitIndex]).toEqual([1, 8, 6])
     // One with another entry there replaces all, membership included.
-    expect(offer(7, 3)).toMatchObject({ type: 'appendAnswer', index: 7 })
+    expect(offer(7, 3)).toMatchObject({ type: 'appendResponse', index: 7 })
     expect([host.log.firstIndex, host.log.lastIndex, host.core.appliedIndex]).toEqual([8, 7, 7])
     expect(host.core.membership.voters).toHaveLength(5)
     expect(append(host, 7, 3, [entry(8, 5)], 8)).toMatchObject([{ index: 8, rejection: null }])
@@ -482,7 +482,7 @@ test('RaftCore skips a whole term per round trip when logs differ', () => {
       commitIndex: at(0),
     })
     const answer = host.settle().at(-1)!
-    if (answer.type !== 'appendAnswer' || answer.rejection === null) break
+    if (answer.type !== 'appendResponse' || answer.rejection === null) break
     prev = new RaftLog(theirs, at(0)).findConflictByTerm(answer.rejection.hintIndex, answer.rejection.hintTerm).index
   }
   expect(prev).toBe(5)
@@ -523,7 +523,7 @@ describe('a member that is told to campaign at once', () => {
       return host.settle()
     }
     expect(ask(false)).toEqual([])
-    expect(ask(true)).toMatchObject([{ type: 'voteAnswer', granted: true }])
+    expect(ask(true)).toMatchObject([{ type: 'voteResponse', granted: true }])
   })
 })
 
@@ -535,7 +535,7 @@ describe('a voter with a known node id but another directory id (KIP-853)', () =
     const ask = (fromDirectoryId: Uuid) => {
       const last = { lastIndex: at(0), lastTerm: term(0), isTransfer: false }
       host.core.step({ type: 'vote', from: id(2), fromDirectoryId, to: id(1), term: term(1), ...last })
-      return host.settle().map((message) => message.type === 'voteAnswer' && message.granted)
+      return host.settle().map((message) => message.type === 'voteResponse' && message.granted)
     }
     expect([ask(zeroUuid), ask(otherDisk), ask(zeroUuid)]).toEqual([[true], [false], [true]])
   })
@@ -545,16 +545,16 @@ describe('a voter with a known node id but another directory id (KIP-853)', () =
     host.core.campaign()
     host.settle()
     const from = { from: id(2), fromDirectoryId: otherDisk, to: id(1) } as const
-    host.core.step({ type: 'preVoteAnswer', ...from, term: term(1), granted: true })
+    host.core.step({ type: 'preVoteResponse', ...from, term: term(1), granted: true })
     expect(host.core.role).toBe('preCandidate')
     host.lead()
-    host.core.step({ type: 'appendAnswer', ...from, term: host.core.term, index: at(1), rejection: null })
+    host.core.step({ type: 'appendResponse', ...from, term: host.core.term, index: at(1), rejection: null })
     expect(host.core.commitIndex).toBe(0)
     host.acknowledge(3, 1)
     expect(host.core.commitIndex).toBe(1)
     host.settle()
     for (let tick = 0; tick < 11; tick++) {
-      host.core.step({ type: 'heartbeatAnswer', ...from, term: host.core.term })
+      host.core.step({ type: 'heartbeatResponse', ...from, term: host.core.term })
       host.core.tick()
       host.settle()
     }
@@ -576,7 +576,7 @@ describe('a leader and those without a vote', () => {
     expect(host.core.role).toBe('leader')
     for (let tick = 0; tick < 60; tick++) {
       host.core.step({
-        type: 'heartbeatAnswer',
+        type: 'heartbeatResponse',
         from: id(2),
         fromDirectoryId: zeroUuid,
         to: id(1),
@@ -745,7 +745,7 @@ test("after a restart, a vote is not repeated for the same node's other disk", (
     })
     const envelope = { from: id(2), fromDirectoryId: disk as Uuid, to: id(1), term: term(1) }
     core.step({ type: 'vote', ...envelope, lastIndex: at(0), lastTerm: term(0), isTransfer: true })
-    return core.ready()!.messages.some((message) => message.type === 'voteAnswer' && message.granted)
+    return core.ready()!.messages.some((message) => message.type === 'voteResponse' && message.granted)
   }
   expect(['first', 'second'].map(isGranted)).toEqual([true, false])
 })

@@ -4,7 +4,7 @@ import { config, Host, messageOf, receiversOf } from './host.ts'
 /** Wins the next pre-vote with node 2, and stores the own vote. */
 function stand(host: Host): void {
   if (host.core.role === 'follower') host.core.campaign()
-  host.core.step(messageOf(2, 'preVoteAnswer', { term: host.core.term + 1, granted: true }))
+  host.core.step(messageOf(2, 'preVoteResponse', { term: host.core.term + 1, granted: true }))
   host.settle()
 }
 
@@ -18,7 +18,7 @@ test('a vote that comes after the timeout still elects its candidate', () => {
   const host = new Host()
   stand(host)
   ticksUntilPreVote(host)
-  host.core.step(messageOf(2, 'voteAnswer', { term: 1, granted: true }))
+  host.core.step(messageOf(2, 'voteResponse', { term: 1, granted: true }))
   expect([host.core.role, host.core.term]).toEqual(['leader', 1])
 })
 
@@ -28,7 +28,7 @@ test('a late vote counts for nothing once its candidate has followed a leader of
   ticksUntilPreVote(host)
   host.core.step(messageOf(3, 'heartbeat', { term: 1 }))
   ticksUntilPreVote(host)
-  host.core.step(messageOf(2, 'voteAnswer', { term: 1, granted: true }))
+  host.core.step(messageOf(2, 'voteResponse', { term: 1, granted: true }))
   expect(host.core.role).toBe('preCandidate')
 })
 
@@ -39,7 +39,7 @@ test.each([
   const host = new Host()
   const campaign = () => {
     stand(host)
-    if (isSplit) host.core.step(messageOf(2, 'voteAnswer', { term: host.core.term, granted: false }))
+    if (isSplit) host.core.step(messageOf(2, 'voteResponse', { term: host.core.term, granted: false }))
     return ticksUntilPreVote(host)
   }
   expect(timeouts.map(campaign)).toEqual(timeouts)
@@ -54,7 +54,7 @@ test('a voter whose vote was slow grants no pre-vote for as long again', () => {
   host.core.awaitSlowVotes(7)
   const answers = () => {
     host.core.step(messageOf(3, 'preVote', { term: 2 }))
-    return receiversOf(host.settle(), 'preVoteAnswer')
+    return receiversOf(host.settle(), 'preVoteResponse')
   }
   expect(answers()).toEqual([])
   for (let i = 0; i < 7; i++) host.core.tick()
@@ -64,10 +64,10 @@ test('a voter whose vote was slow grants no pre-vote for as long again', () => {
 test('a leader votes for its successor, although proposals came during its last write', () => {
   const host = new Host()
   stand(host)
-  host.core.step(messageOf(2, 'voteAnswer', { term: 1, granted: true }))
+  host.core.step(messageOf(2, 'voteResponse', { term: 1, granted: true }))
   host.settle()
   host.core.propose([{ type: 'data', data: Buffer.from('late') }])
   host.core.step(messageOf(2, 'vote', { term: 2, lastIndex: 1, lastTerm: 1, isTransfer: true }))
-  expect(host.settle()).toContainEqual(expect.objectContaining({ type: 'voteAnswer', granted: true }))
+  expect(host.settle()).toContainEqual(expect.objectContaining({ type: 'voteResponse', granted: true }))
   expect(host.durable.lastIndex).toBe(1)
 })

@@ -9,9 +9,9 @@ interface Named {
   readonly groupId: string
 }
 
-interface GroupQuestion<Group, Answer> {
-  ask(connection: BrokerCalls, groupIds: string[]): Promise<readonly Answer[]>
-  onAnswer(group: Group, answer: Answer): void
+interface GroupQuestion<Group, Response> {
+  ask(connection: BrokerCalls, groupIds: string[]): Promise<readonly Response[]>
+  onResponse(group: Group, response: Response): void
   onRefused(group: Group, reason: string): void
 }
 
@@ -20,23 +20,23 @@ const retryDelaysMs = [100, 200, 400]
 
 /**
  * Asks a coordinator about many groups. It divides a request whose response would be too large, and repeats one that may
- * succeed in a moment. Each group then gets an answer or a refusal, unless it has been deleted.
+ * succeed in a moment. Each group then gets a response or a refusal, unless it has been deleted.
  */
-export async function askAboutGroups<Group extends Named, Answer extends Named & { readonly errorCode: number }>(
+export async function askAboutGroups<Group extends Named, Response extends Named & { readonly errorCode: number }>(
   cluster: Cluster,
   coordinatorId: number,
   groups: readonly Group[],
-  question: GroupQuestion<Group, Answer>,
+  question: GroupQuestion<Group, Response>,
 ): Promise<void> {
   const passing = new Map<Group, number>()
   const ask = async (asked: readonly Group[]): Promise<void> => {
     const byId = new Map(asked.map((group) => [group.groupId, group]))
     const tooLarge: Group[] = []
-    for (const answer of await question.ask(await cluster.watched(coordinatorId), [...byId.keys()])) {
-      const { errorCode } = answer
-      const group = byId.get(answer.groupId)
+    for (const response of await question.ask(await cluster.watched(coordinatorId), [...byId.keys()])) {
+      const { errorCode } = response
+      const group = byId.get(response.groupId)
       if (group === undefined || errorCode === ErrorCode.GROUP_ID_NOT_FOUND) continue
-      if (errorCode === ErrorCode.NONE) question.onAnswer(group, answer)
+      if (errorCode === ErrorCode.NONE) question.onResponse(group, response)
       else if (errorCode === ErrorCode.MESSAGE_TOO_LARGE && asked.length > 1) tooLarge.push(group)
       else if (errorByCode(errorCode)?.retriable === true) passing.set(group, errorCode)
       else question.onRefused(group, refusalText(errorCode))

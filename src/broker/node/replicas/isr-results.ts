@@ -4,7 +4,7 @@ import type {
   IsrChangeRefusal,
   IsrChangeResult,
 } from '../../../control-plane/coordination/index.ts'
-import type { AskForIsrs, IsrAnswer } from '../../replication/index.ts'
+import type { AskForIsrs, IsrResult } from '../../replication/index.ts'
 
 /** A leader's reaction to each refusal by the controller. */
 const meanings: Readonly<Record<IsrChangeRefusal, 'outdated' | 'refused' | 'retry'>> = {
@@ -26,11 +26,11 @@ export function askForIsrs(coordination: Coordination): AskForIsrs {
     )
     // This run isn't registered (any more): the lifecycle registers it again.
     if (!result.ok) return changes.map(() => 'retry' as const)
-    return result.results.map(answerOf)
+    return result.results.map(responseOf)
   }
 }
 
-function answerOf(result: IsrChangeResult): IsrAnswer | 'retry' {
+function responseOf(result: IsrChangeResult): IsrResult | 'retry' {
   if (result.ok) return { ok: true, isr: result.isr, partitionEpoch: result.partitionEpoch }
   const meaning = meanings[result.reason]
   return meaning === 'retry' ? meaning : { ok: false, reason: meaning }

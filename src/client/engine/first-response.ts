@@ -2,16 +2,16 @@ import type { Timer, Timers } from '../../foundation/platform/index.ts'
 import { type ConnectionFault, isConnectionFault } from './retry-state.ts'
 
 /**
- * Asks the candidates in order, and resolves with the first answer. The next candidate is asked when one has a connection
+ * Asks the candidates in order, and resolves with the first response. The next candidate is asked when one has a connection
  * fault or has been silent for `silenceMs`, so a dead machine does not cost a timeout. Any other error is thrown, once
  * the candidates before it have failed too: a slow broker may still answer.
  */
-export function firstAnswer<Candidate, Answer>(
+export function firstResponse<Candidate, Response>(
   timers: Timers,
   candidates: readonly Candidate[],
   silenceMs: number,
-  ask: (candidate: Candidate) => Promise<Answer>,
-): Promise<{ readonly candidate: Candidate; readonly answer: Answer } | { readonly faults: ConnectionFault[] }> {
+  ask: (candidate: Candidate) => Promise<Response>,
+): Promise<{ readonly candidate: Candidate; readonly response: Response } | { readonly faults: ConnectionFault[] }> {
   return new Promise((resolve, reject) => {
     /** By candidate. */
     const errors: unknown[] = []
@@ -36,9 +36,9 @@ export function firstAnswer<Candidate, Answer>(
       const candidate = candidates[index]!
       if (askedCount < candidates.length) timer = timers.set(silenceMs, askNext)
       ask(candidate).then(
-        (answer) => {
+        (response) => {
           stopAsking()
-          resolve({ candidate, answer })
+          resolve({ candidate, response })
         },
         (error: unknown) => onError(index, error),
       )

@@ -7,7 +7,7 @@ import type { RequestContext } from '../api.ts'
  * A partition's metadata for clients. `reachable` holds the live brokers on the client's listener. `knowsListeners` means
  * that the client knows LISTENER_NOT_FOUND; older clients get a code that also makes them look for another leader.
  */
-export function partitionAnswer(
+export function partitionResponse(
   partition: PartitionImage,
   reachable: ReadonlySet<BrokerId>,
   { services }: RequestContext,
