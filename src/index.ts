@@ -17,7 +17,7 @@
  * - The test helpers open no connection and do not poll.
  * - A manual clock drives Kafka's time-based rules (retention, sessions, expirations); sockets, disk, Raft and the
  *   timeouts of clients stay real.
- * - After `stop` nothing of it is left: no socket, no timer, no temporary folder.
+ * - After `stop` nothing of it is left: no socket, no timer, no temporary directory.
  */
 
 export type { TopicDeclaration } from './broker/node/index.ts'

@@ -45,9 +45,9 @@ import { endWithReader, note } from './terminal/output.ts'
  *     copying/       what mirror, backup and restore share
  *     start/         parts of `rookery start`: its settings, its log output, the local cluster of --nodes
  *     init/          the files of `rookery init`
- *     deploy/        `rookery deploy`: from that folder to the machines
+ *     deploy/        `rookery deploy`: from that directory to the machines
  *     kafka-tools/   kafka-topics and eight more of Kafka's tools, with Kafka's flags and output
- *     log-files/     a data folder read without a broker: batches, and whether all is as it should be
+ *     log-files/     a data directory read without a broker: batches, and whether all is as it should be
  *     schemas/       the client of a schema registry, and schema files
  *     doctor/        what the doctor looks at
  *     bench/         the load processes of `rookery bench`, its table and its page
@@ -141,6 +141,6 @@ function addOtherCommands(program: Command): void {
 }
 
 function version(): string {
-  // From source and from the built package alike, package.json lies two folders up.
+  // From source and from the built package alike, package.json lies two directories up.
   return (createRequire(import.meta.url)('../../package.json') as { version: string }).version
 }

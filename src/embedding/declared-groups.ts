@@ -29,7 +29,7 @@ export function groupRequests(groups: GroupDeclarations | undefined, values: Bro
   return requests
 }
 
-/** Other settings that a group has in an old folder stay. Throws `ConfigError`, `CoordinationError`. */
+/** Other settings that a group has in an old directory stay. Throws `ConfigError`, `CoordinationError`. */
 export async function setDeclaredGroups(admin: Admin, requests: readonly AlterConfigRequest[]): Promise<void> {
   if (requests.length === 0) return
   const refused = (await untilOutcomeKnown(() => admin.alterConfigs(requests, { timeoutMs: 60_000 }))).find(

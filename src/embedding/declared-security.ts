@@ -9,7 +9,7 @@ const limit = { timeoutMs: 60_000 }
 
 /**
  * Stores the users and ACLs of an embedded broker. Unlike first users, they apply at every start, so the program's
- * passwords work on an old folder too. Throws `ConfigError`, `CoordinationError`.
+ * passwords work on an old directory too. Throws `ConfigError`, `CoordinationError`.
  */
 export async function createDeclaredSecurity(
   admin: Admin,

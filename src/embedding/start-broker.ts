@@ -31,7 +31,7 @@ import { planTiering } from './tiered-storage.ts'
 
 /**
  * Starts a broker that is a cluster of its own. Throws `ConfigError` for settings or topics that can't be used,
- * `NetworkError` for a port that is taken, `DirectoryLockedError` for a folder that another broker uses.
+ * `NetworkError` for a port that is taken, `DirectoryLockedError` for a directory that another broker uses.
  */
 export async function startBroker(
   options: BrokerOptions & { readonly clock: ManualClockOption; readonly schemaRegistry: SchemaRegistryOption },
@@ -66,7 +66,7 @@ export async function openBroker(
   const manual = options.clock && createManualClock(options.clock, real, faults, () => brokers[0])
   const { platform = real, time, clock, interceptor = faults } = manual ?? {}
   const givenPath = inMemory ? '/memory' : resolve(storage)
-  // Validate before creating the folder, so that a refused start leaves nothing behind.
+  // Validate before creating the directory, so that a refused start leaves nothing behind.
   const settings = (logDir: string) =>
     withSchemaRegistry(registryPort, (more) =>
       parseConfig({

@@ -30,7 +30,7 @@
  *   thread. It does not send the broker's heartbeats, so a node whose event loop hangs is fenced while its quorum goes
  *   on. A heartbeat waits for all data threads, so the same holds for each of them.
  * - Stop: leaderships are handed over while everything serves, then the data plane ends, then the quorum's member and
- *   its log, then the folders' locks, then the thread.
+ *   its log, then the directories' locks, then the thread.
  * - Two neighbours in one layer know each other only through what is passed in here.
  */
 

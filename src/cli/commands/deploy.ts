@@ -8,7 +8,7 @@ import {
   planInstall,
   probe,
   readArchive,
-  readMachineFolder,
+  readMachineDirectory,
   readWanted,
   releaseFor,
   runSteps,
@@ -43,11 +43,11 @@ export interface InstallOptions extends SharedOptions {
   readonly settings?: string
 }
 
-/** Makes all machines run what the cluster's folder says. */
+/** Makes all machines run what the cluster's directory says. */
 export async function deploy(options: DeployOptions): Promise<void> {
-  const { admin, warnings, ...folder } = readWanted(options.dir)
+  const { admin, warnings, ...directory } = readWanted(options.dir)
   for (const warning of warnings) note(`Warning: ${warning}`)
-  const names = folder.machines.map(({ host }) => host)
+  const names = directory.machines.map(({ host }) => host)
   const skipped = (options.skip ?? []).map(parseHost)
   const unknown = skipped.find((host) => !names.includes(host))
   if (unknown !== undefined) throw new UsageError(`--skip ${unknown}: expected one of ${names.join(', ')}`)
@@ -57,11 +57,11 @@ export async function deploy(options: DeployOptions): Promise<void> {
   try {
     note(`Checking ${members.join(', ')}`)
     const { states, cluster, releases } = await probe(hosts, {
-      wanted: { ...folder, skipped },
+      wanted: { ...directory, skipped },
       asksCluster: true,
       archivesFor,
     })
-    const wanted = { ...folder, skipped, releases, ...consentOf(options), nowMs: Date.now() }
+    const wanted = { ...directory, skipped, releases, ...consentOf(options), nowMs: Date.now() }
     const { steps, hasChanges } = await shown(planDeploy(wanted, states, cluster))
     if (options.dryRun === true || (hasChanges && options.yes !== true && !(await agreed('Go on?')))) return
     await notingDeploy(hosts, { directory: options.dir, wanted, states, hasChanges }, () =>
@@ -80,7 +80,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
         { title: 'ROLES', value: (machine) => (machine.isVoter ? 'broker,controller' : 'broker') },
         { title: 'VERSION', value: (machine) => versionOf(machine.host) },
       ],
-      folder.machines,
+      directory.machines,
     )
     await write(`\n${nodes}A record was written and read back\n`)
   } finally {
@@ -91,12 +91,12 @@ export async function deploy(options: DeployOptions): Promise<void> {
 /** Does the steps of a deploy on this machine alone. */
 export async function install(path: string, options: InstallOptions): Promise<void> {
   if (process.getuid?.() !== 0) throw new UsageError('Run this as root, on the machine that is to run the node')
-  const folder = { ...readMachineFolder(path, options.settings), skipped: [] }
+  const directory = { ...readMachineDirectory(path, options.settings), skipped: [] }
   const archivesFor = await archiveSource(options)
   const hosts = new Hosts(localRemote, note)
   try {
-    const { states, releases } = await probe(hosts, { wanted: folder, asksCluster: false, archivesFor })
-    const wanted = { ...folder, releases, ...consentOf(options), nowMs: Date.now() }
+    const { states, releases } = await probe(hosts, { wanted: directory, asksCluster: false, archivesFor })
+    const wanted = { ...directory, releases, ...consentOf(options), nowMs: Date.now() }
     const { steps } = await shown(planInstall(wanted, states))
     if (options.dryRun !== true)
       await runSteps(steps, {

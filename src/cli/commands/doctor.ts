@@ -13,7 +13,7 @@ import {
 } from '../doctor/cluster-checks.ts'
 import { type DoctorFinding, fail, warn } from '../doctor/finding.ts'
 import { checkLoad } from '../doctor/load.ts'
-import { checkFolders, checkLocal, configuredFolders } from '../doctor/machine.ts'
+import { checkDirectories, checkLocal, configuredDirectories } from '../doctor/machine.ts'
 import { checkWriting } from '../doctor/probe.ts'
 import { checkQueues } from '../doctor/queues.ts'
 import { checkAdvertised, checkBootstrap, checkVersions } from '../doctor/reach.ts'
@@ -38,7 +38,7 @@ const maxWaitMs = 10_000
 export async function doctor(options: DoctorOptions): Promise<void> {
   endWithReader()
   // An unusable file is a usage error, not a finding.
-  const folders = options.config === undefined ? undefined : await configuredFolders(options.config)
+  const directories = options.config === undefined ? undefined : await configuredDirectories(options.config)
   const findings: DoctorFinding[] = []
   const target = await targetOf(options)
   const timeoutMs = Math.min(options.timeout * 1000, maxWaitMs)
@@ -54,7 +54,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     if (options.json !== true) for (const each of found) await write(`${lineOf(each)}\n`)
   }
   await check('bootstrap', () => checkBootstrap(target, timeoutMs))
-  if (folders !== undefined) await check('disk', () => checkFolders(folders))
+  if (directories !== undefined) await check('disk', () => checkDirectories(directories))
   if (findings.some(({ check: name, status }) => name === 'bootstrap' && status === 'ok')) {
     const cluster = await Cluster.connect({ ...target, timeoutMs, isolation: 'read_committed' })
     try {
@@ -87,7 +87,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
         await check('queues', () => checkQueues(cluster))
       if (mayDescribe) await check('disk', () => checkDisks(cluster))
       if (mayDescribe) await check('tiering', () => checkTiering(cluster))
-      if (mayDescribe && folders === undefined) await check('files', () => checkLocal(cluster))
+      if (mayDescribe && directories === undefined) await check('files', () => checkLocal(cluster))
       if (hasQuorum && options.write === true) {
         await check('write', () => checkWriting(cluster)) // also checks the clock, if it gets that far
         const isClockKnown = findings.some(({ check: name }) => name === 'clock')

@@ -2,10 +2,10 @@ import { join, resolve } from 'node:path'
 import { addressText, listText, suggested } from '../../foundation/base/index.ts'
 import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
-import { ClusterFolder } from '../init/cluster-folder.ts'
+import { ClusterDirectory } from '../init/cluster-directory.ts'
 import {
   type Machine,
-  operatorFolder,
+  operatorDirectory,
   parseHost,
   passwordNames,
   planFormat,
@@ -32,9 +32,9 @@ export interface InitOptions extends OutputOptions {
   readonly newCa?: AuthorityStage
 }
 
-/** The machines whose folders have changed, and the lines that say what to do next. */
+/** The machines whose directories have changed, and the lines that say what to do next. */
 interface Outcome {
-  readonly folder: ClusterFolder
+  readonly directory: ClusterDirectory
   readonly machines: readonly Machine[]
   readonly steps: readonly string[]
 }
@@ -55,18 +55,18 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
         `Passwords and the CA are those of all machines: expected no host, and got ${texts.join(', ')}`,
       )
     const steps = await (options.newCa ? newAuthority(options.newCa, options) : newPasswords(options))
-    return await show(options, { machines: [], operatorFolder: join(options.dir, operatorFolder) }, () =>
+    return await show(options, { machines: [], operatorFolder: join(options.dir, operatorDirectory) }, () =>
       stepsText(options, steps),
     )
   }
-  const { folder, machines, steps } = await actionOf(options)(texts.map(parseHost), options)
+  const { directory, machines, steps } = await actionOf(options)(texts.map(parseHost), options)
   const rows = machines.map((each) => ({
     ...each,
-    folder: folder.pathOf(each),
-    expires: folder.expiryOf(each).toISOString(),
+    folder: directory.pathOf(each),
+    expires: directory.expiryOf(each).toISOString(),
   }))
-  await show(options, { machines: rows, operatorFolder: folder.operatorPath() }, () => {
-    const folders = table(
+  await show(options, { machines: rows, operatorFolder: directory.operatorPath() }, () => {
+    const directories = table(
       [
         { title: 'FOLDER', value: (row) => row.folder, isWhole: true },
         { title: 'MACHINE', value: (row) => row.host },
@@ -75,7 +75,7 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
       ],
       rows,
     )
-    return `${rows.length === 0 ? '' : `${folders}\n`}${stepsText(options, steps)}`
+    return `${rows.length === 0 ? '' : `${directories}\n`}${stepsText(options, steps)}`
   })
 }
 
@@ -91,7 +91,7 @@ async function newPasswords({ dir, newPassword, applyPassword = [] }: InitOption
     throw new UsageError(`The option takes a name, and no password: expected ${passwordNames.join(', ')} or all`)
   const named = passwordNames.filter((name) => given.includes(name) || given.includes('all'))
   const names = await replacePasswords(dir, named, newPassword ? 'random' : 'plan')
-  const planPath = join(dir, operatorFolder, 'cluster.json')
+  const planPath = join(dir, operatorDirectory, 'cluster.json')
   if (names.length === 0) return [`The files have the passwords of ${planPath} already.`]
   return [
     `That sets the new password for ${listText(names)}. The passwords are in ${planPath}.`,
@@ -101,11 +101,11 @@ async function newPasswords({ dir, newPassword, applyPassword = [] }: InitOption
 
 async function newAuthority(stage: AuthorityStage, { dir, validFor }: InitOptions): Promise<string[]> {
   await replaceAuthority(dir, stage, validFor)
-  const path = join(dir, operatorFolder, 'ca.pem')
+  const path = join(dir, operatorDirectory, 'ca.pem')
   return {
     trust: [
       `Make every application trust ${path}, which has both CAs now. Then go on with --new-ca use.`,
-      `Into a trust store of Java's, import ${join(dir, operatorFolder, 'next-ca.pem')}: keytool reads only the first CA of a file.`,
+      `Into a trust store of Java's, import ${join(dir, operatorDirectory, 'next-ca.pem')}: keytool reads only the first CA of a file.`,
     ],
     use: ['The nodes then have certificates of the new CA. Go on with --new-ca finish.'],
     finish: [`Then give the applications ${path} again, which no longer has the old CA.`],
@@ -136,48 +136,48 @@ async function create(hosts: readonly string[], { dir, port, httpPort, validFor 
     metrics: randomPassword(),
   }
   const clusterId = createRealPlatform().random.uuid()
-  const folder = await ClusterFolder.create(
+  const directory = await ClusterDirectory.create(
     dir,
     { format: planFormat, clusterId, port, httpPort, passwords, machines },
     validFor,
   )
   const steps = [
     ...start,
-    ...adminSteps(folder, 'rookery doctor'),
+    ...adminSteps(directory, 'rookery doctor'),
     '',
     `Clients need port ${port}, and the nodes also ${port + 1}. The console and the metrics have port ${httpPort}.`,
-    `Keep all of ${dir} secret, and back it up. The passwords are in ${folder.operatorPath('cluster.json')}.`,
+    `Keep all of ${dir} secret, and back it up. The passwords are in ${directory.operatorPath('cluster.json')}.`,
   ]
-  return { folder, machines, steps }
+  return { directory, machines, steps }
 }
 
 async function add(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {
   if (hosts.length === 0) throw new UsageError('--add needs the hosts of the new machines')
-  const folder = ClusterFolder.open(dir, validFor)
+  const directory = ClusterDirectory.open(dir, validFor)
   const firstId =
-    Math.max(0, ...[...folder.plan.machines, ...(folder.plan.removed ?? [])].map(({ nodeId }) => nodeId)) + 1
+    Math.max(0, ...[...directory.plan.machines, ...(directory.plan.removed ?? [])].map(({ nodeId }) => nodeId)) + 1
   const machines = hosts.map((host, index) => ({ nodeId: firstId + index, host, isVoter: false }))
-  await folder.add(machines)
-  return { folder, machines, steps: [...start, ...adminSteps(folder, 'rookery rebalance --execute')] }
+  await directory.add(machines)
+  return { directory, machines, steps: [...start, ...adminSteps(directory, 'rookery rebalance --execute')] }
 }
 
 async function replace(hosts: readonly string[], options: InitOptions): Promise<Outcome> {
   if (hosts.length > 1) throw new UsageError(`--replace takes at most one new host, and got ${hosts.join(', ')}`)
-  const folder = ClusterFolder.open(options.dir, options.validFor)
-  const old = folder.machineOf(parseHost(options.replace!))
-  if (old.isVoter && voterAddresses(folder.plan).length === 1) {
+  const directory = ClusterDirectory.open(options.dir, options.validFor)
+  const old = directory.machineOf(parseHost(options.replace!))
+  if (old.isVoter && voterAddresses(directory.plan).length === 1) {
     throw new UsageError(
       `${old.host} is the only controller, so a new machine would start an empty cluster. Move its data, or restore a backup`,
     )
   }
-  const machine = await folder.replace(old, hosts[0] ?? old.host)
+  const machine = await directory.replace(old, hosts[0] ?? old.host)
   // The quorum describes one address for each node id, which is still that of the old voter.
-  const endpoint = addressText({ host: machine.host, port: folder.plan.port + 1 })
+  const endpoint = addressText({ host: machine.host, port: directory.plan.port + 1 })
   const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace --endpoint ${endpoint}`] : []
   const steps = [
     `Before that, make sure that the old ${old.host} cannot come back.`,
     ...start,
-    ...adminSteps(folder, ...vote, 'rookery cluster --check').with(0, 'After an install by hand, run this here:'),
+    ...adminSteps(directory, ...vote, 'rookery cluster --check').with(0, 'After an install by hand, run this here:'),
   ]
   if (machine.host !== old.host) {
     const nodes = old.isVoter
@@ -188,39 +188,40 @@ async function replace(hosts: readonly string[], options: InitOptions): Promise<
       `Before you replace another machine, write ${machine.host} for ${old.host} in the clients' settings${nodes}.`,
     )
   }
-  return { folder, machines: [machine], steps }
+  return { directory, machines: [machine], steps }
 }
 
 async function remove(hosts: readonly string[], options: InitOptions): Promise<Outcome> {
   if (hosts.length > 0) throw new UsageError(`--remove takes one host, and also got ${hosts.join(', ')}`)
-  const folder = ClusterFolder.open(options.dir, options.validFor)
-  const machine = folder.machineOf(parseHost(options.remove!))
+  const directory = ClusterDirectory.open(options.dir, options.validFor)
+  const machine = directory.machineOf(parseHost(options.remove!))
   if (machine.isVoter)
     throw new UsageError(
       `${machine.host} is a voter, which the quorum needs: use --replace to give its node to another machine`,
     )
-  await folder.remove(machine)
+  await directory.remove(machine)
   const drain = suggested`rookery brokers drain ${machine.nodeId} --execute`
   return {
-    folder,
+    directory,
     machines: [],
     steps: ['Before that, move its replicas to the other brokers, if you have not:', `  ${drain}`],
   }
 }
 
 async function renew(hosts: readonly string[], { dir, validFor, newKeys }: InitOptions): Promise<Outcome> {
-  const folder = ClusterFolder.open(dir, validFor)
-  const machines = hosts.length === 0 ? folder.plan.machines : [...new Set(hosts)].map((host) => folder.machineOf(host))
-  await folder.renew(machines, newKeys ? 'new-keys' : 'same-keys')
+  const directory = ClusterDirectory.open(dir, validFor)
+  const machines =
+    hosts.length === 0 ? directory.plan.machines : [...new Set(hosts)].map((host) => directory.machineOf(host))
+  await directory.renew(machines, newKeys ? 'new-keys' : 'same-keys')
   const steps = [
     ...install,
     "Without systemd, copy only node.pem over the running node's file.",
     'Each node logs "certificates reloaded", and needs no restart.',
   ]
-  return { folder, machines, steps }
+  return { directory, machines, steps }
 }
 
-function adminSteps(folder: ClusterFolder, ...commands: readonly string[]): string[] {
-  const variable = suggested`export ROOKERY_COMMAND_CONFIG=${resolve(folder.operatorPath('admin.properties'))}`
+function adminSteps(directory: ClusterDirectory, ...commands: readonly string[]): string[] {
+  const variable = suggested`export ROOKERY_COMMAND_CONFIG=${resolve(directory.operatorPath('admin.properties'))}`
   return ['Once all nodes run, run this here:', ...[variable, ...commands].map((command) => `  ${command}`)]
 }

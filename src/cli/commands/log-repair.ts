@@ -3,7 +3,7 @@ import type { Uuid } from '../../foundation/base/index.ts'
 import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { silentLogger } from '../../foundation/telemetry/index.ts'
 import {
-  cutRecordsFolder,
+  cutRecordsDirectory,
   executeRepair,
   type PartitionRepair,
   planRepair,
@@ -11,7 +11,7 @@ import {
 } from '../../storage/log/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { keepingOwners } from '../local-files/directory-owner.ts'
-import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/folder.ts'
+import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/partition-directory.ts'
 import { note, type OutputOptions, show, sizeText } from '../terminal/output.ts'
 import { printable } from '../terminal/table.ts'
 
@@ -50,7 +50,7 @@ export async function repair(path: string, options: RepairOptions): Promise<void
     plan = { ...plan, partitions: [...(await keepingOwners([directory], execute)), ...skipped] }
   }
   await show(options, { executed, ...plan }, () =>
-    planText(plan, executed, join(directory, cutRecordsFolder), options.acceptLoss === true),
+    planText(plan, executed, join(directory, cutRecordsDirectory), options.acceptLoss === true),
   )
   if (hasWork && !executed) {
     note(

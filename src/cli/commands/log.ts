@@ -4,8 +4,14 @@ import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { type DumpedBatch, type DumpedRecord, type DumpedRest, dumpSegments } from '../log-files/dump.ts'
 import { type Finding, Findings } from '../log-files/findings.ts'
-import { type LogPath, lockHolderOf, logDirectoryOf, openLogPath, type PartitionFolder } from '../log-files/folder.ts'
 import { journalNotes } from '../log-files/journal.ts'
+import {
+  type LogPath,
+  lockHolderOf,
+  logDirectoryOf,
+  openLogPath,
+  type PartitionDirectory,
+} from '../log-files/partition-directory.ts'
 import { readCheckpoints, verifyDirectory, verifyPartition } from '../log-files/verify.ts'
 import { formatJson, formatText } from '../records/record-text.ts'
 import {
@@ -141,7 +147,7 @@ export async function verify(path: string, options: VerifyOptions): Promise<void
   if (findings.faultCount > 0) process.exitCode = exitCodes.fault
 }
 
-/** Warns if a process holds the folder and may be writing. Returns that holder. */
+/** Warns if a process holds the directory and may be writing. Returns that holder. */
 async function warnOfHolder(log: LogPath): Promise<string | undefined> {
   const holder = await lockHolderOf(logDirectoryOf(log))
   if (holder !== undefined) {
@@ -161,7 +167,7 @@ function readJournalNotes(
   })
 }
 
-async function bytesOf(partitions: readonly PartitionFolder[]): Promise<number> {
+async function bytesOf(partitions: readonly PartitionDirectory[]): Promise<number> {
   let sum = 0
   for (const { segments } of partitions) {
     for (const { path } of segments) sum += (await stat(path).catch(() => undefined))?.size ?? 0
@@ -222,7 +228,7 @@ function kindOf({ isControl, isTransactional }: DumpedBatch): string {
   return isTransactional ? 'transactional' : ''
 }
 
-function* batchLines(batch: DumpedBatch, partition: PartitionFolder): Generator<string> {
+function* batchLines(batch: DumpedBatch, partition: PartitionDirectory): Generator<string> {
   const line = batchColumns.map(([, width, value]) => value(batch).padEnd(width)).join(' ')
   yield `${line.trimEnd()}\n`
   for (const each of batch.records) yield recordText(each, partition)
@@ -238,7 +244,7 @@ const recordFormat = {
   printableOnly: true,
 } as const
 
-function recordText({ record, meaning }: DumpedRecord, { topic, partition }: PartitionFolder): string {
+function recordText({ record, meaning }: DumpedRecord, { topic, partition }: PartitionDirectory): string {
   if (meaning !== undefined) return `  ${record.offset} ${printableJson(meaning)}\n`
   const text = formatText({ ...record, topic, partition }, recordFormat).toString()
   return `  ${printable(text.slice(0, -1))}
@@ -256,7 +262,7 @@ function restText({ position, bytes, fault }: DumpedRest): string {
 }
 
 /** A batch is one object, each of its records another. */
-function* jsonLines(each: DumpedBatch | DumpedRest, { topic, partition }: PartitionFolder): Generator<string> {
+function* jsonLines(each: DumpedBatch | DumpedRest, { topic, partition }: PartitionDirectory): Generator<string> {
   const { records, ...header } = { records: [], ...each }
   yield `${printableJson(header)}\n`
   for (const { record, meaning } of records) {

@@ -65,7 +65,7 @@ async function serve(options: StartOptions): Promise<void> {
         logger.info(
           {
             bootstrapServers: node.bootstrapServers,
-            folders: foldersOf(config),
+            folders: directoriesOf(config),
             http: http?.consoleUrl,
             schemaRegistry: node.schemaRegistryUrl,
             ...(threadCount > 1 && { dataThreads: threadCount }),
@@ -90,7 +90,7 @@ function banner(
     roles.broker
       ? `Rookery ${version} serves Kafka clients on ${node.bootstrapServers}`
       : `Rookery ${version} is a controller of the metadata quorum, and serves no clients`,
-    `  Data     ${foldersOf(config).join(', ')} (cluster ${node.clusterId})`,
+    `  Data     ${directoriesOf(config).join(', ')} (cluster ${node.clusterId})`,
     ...quorumLines(config),
     ...threadBannerLines(threadCount),
     ...schemaRegistryBannerLines([node.schemaRegistryUrl]),
@@ -110,6 +110,6 @@ function quorumLines({ quorumVoters, quorumBootstrapServers, nodeId, roles, isAl
   return [`  Quorum   ${roles.controller ? `node ${nodeId} of` : `broker ${nodeId}, led by`} ${addresses.join(', ')}`]
 }
 
-function foldersOf(config: ParsedConfig): string[] {
-  return config.logDirs.map((folder) => resolve(folder))
+function directoriesOf(config: ParsedConfig): string[] {
+  return config.logDirs.map((directory) => resolve(directory))
 }

@@ -34,9 +34,9 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   if (name.includes('=') && options.password === undefined) {
     throw new UsageError('Expected only a user name; pass the password with --password or on standard input')
   }
-  const { clientSettings: folder, iterations } = options
+  const { clientSettings: directory, iterations } = options
   const prompt = `Password of ${printable(name)}`
-  const given = options.password ?? (folder === undefined ? await readPassword(prompt) : undefined)
+  const given = options.password ?? (directory === undefined ? await readPassword(prompt) : undefined)
   if (given === '') throw new UsageError('The password is empty: pass it with --password or on standard input')
   const mechanisms: ScramName[] = options.mechanism ? [options.mechanism] : ['SCRAM-SHA-256', 'SCRAM-SHA-512']
   await withCluster(options, async (cluster, target) => {
@@ -44,11 +44,15 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     const [before] = await listUsers(cluster, [name])
     const password = given ?? (before === undefined ? newRandomPassword() : await readPresentPassword(name))
     const writeSettings =
-      folder === undefined
+      directory === undefined
         ? undefined
-        : await prepareClientFiles(folder, cluster, target, { username: name, password, mechanism: options.mechanism })
+        : await prepareClientFiles(directory, cluster, target, {
+            username: name,
+            password,
+            mechanism: options.mechanism,
+          })
     // With --client-settings, the operator of an existing user usually wants the files, and no other password.
-    const isChecked = folder !== undefined && before !== undefined
+    const isChecked = directory !== undefined && before !== undefined
     const isPresent = isChecked && (await isPasswordOf(before, password, target, options))
     if (isChecked && !isPresent && !(await mayReplacePassword(name, options))) return
     for (const mechanism of mechanisms) await setPassword(cluster, { name, mechanism, password, iterations })

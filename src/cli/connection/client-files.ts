@@ -5,7 +5,7 @@ import { escapeValue } from 'properties-file/escape'
 import type { Cluster } from '../../client/engine/index.ts'
 import { addressText } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
-import { claimPrivateFolder, createPrivateFiles } from '../local-files/private-files.ts'
+import { claimPrivateDirectory, createPrivateFiles } from '../local-files/private-files.ts'
 import { literalValuesComment } from '../settings.ts'
 import { note } from '../terminal/output.ts'
 import type { Target } from './client-settings.ts'
@@ -24,7 +24,7 @@ interface ClientAccess {
  * and resolves with their paths.
  */
 export async function prepareClientFiles(
-  folder: string,
+  directory: string,
   cluster: Cluster,
   { security }: Target,
   user: Pick<ClientAccess, 'username' | 'password'> & { readonly mechanism: string | undefined },
@@ -33,7 +33,7 @@ export async function prepareClientFiles(
     throw new UsageError(
       '--client-settings describes the listener that this command uses, and that listener has no logins. Connect to one with SASL',
     )
-  if ([user.username, user.password, folder].some((text) => /^$|^\s|\s$|\p{Cc}/u.test(text))) {
+  if ([user.username, user.password, directory].some((text) => /^$|^\s|\s$|\p{Cc}/u.test(text))) {
     throw new UsageError(
       '--client-settings: the name, the password and the folder must be one line each, without blanks at its ends',
     )
@@ -56,16 +56,16 @@ export async function prepareClientFiles(
       : 'kafkajs cannot connect to those'
     note(`Warning: the brokers advertise IPv6 addresses. ${clients}. Host names work with every client`)
   }
-  const files = clientFiles({ ...user, mechanism, servers, tls: identity && (ca ? { ca } : {}) }, folder)
-  await claimPrivateFolder(folder, 'Nothing was changed')
+  const files = clientFiles({ ...user, mechanism, servers, tls: identity && (ca ? { ca } : {}) }, directory)
+  await claimPrivateDirectory(directory, 'Nothing was changed')
   return async () => {
-    await createPrivateFiles(folder, { ...files, '.gitignore': '*\n' })
-    return Object.keys(files).map((name) => join(folder, name))
+    await createPrivateFiles(directory, { ...files, '.gitignore': '*\n' })
+    return Object.keys(files).map((name) => join(directory, name))
   }
 }
 
 /** The files of `folder`, by name. */
-function clientFiles(access: ClientAccess, folder: string): Record<string, string> {
+function clientFiles(access: ClientAccess, directory: string): Record<string, string> {
   const { servers, tls, mechanism, username, password } = access
   const json = (value: object) => `${JSON.stringify(value, undefined, 2)}\n`
   const nodeTls = tls && (tls.ca === undefined ? true : tls)
@@ -81,7 +81,7 @@ function clientFiles(access: ClientAccess, folder: string): Record<string, strin
         ? []
         : [
             "# A relative path starts at the application's working directory.",
-            `ssl.ca.location=${join(folder, 'ca.pem')}`,
+            `ssl.ca.location=${join(directory, 'ca.pem')}`,
           ]),
     ]),
     'kafkajs.json': json({
@@ -93,7 +93,7 @@ function clientFiles(access: ClientAccess, folder: string): Record<string, strin
   }
 }
 
-/** For Java's client and our commands. It holds the CA, so it works from any folder. */
+/** For Java's client and our commands. It holds the CA, so it works from any directory. */
 export function javaProperties(access: ClientAccess): string {
   const { tls, username, password } = access
   const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username=${JSON.stringify(username)} password=${JSON.stringify(password)};`

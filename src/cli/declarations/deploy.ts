@@ -22,8 +22,8 @@ export function addDeploy(program: Command): void {
       .description('install or change the node on this machine, as deploy does on each; for Ansible and the like')
       .argument('<folder>', "this machine's folder from rookery init")
       .option('--settings <file>', 'the cluster.properties with the settings for all nodes'),
-  ).action(async (folder: string, options: InstallOptions) =>
-    (await import('../commands/deploy.ts')).install(folder, options),
+  ).action(async (directory: string, options: InstallOptions) =>
+    (await import('../commands/deploy.ts')).install(directory, options),
   )
 }
 

@@ -6,12 +6,12 @@
  * retention, because the node works perfectly while it deletes records that no rollback restores. It does not help against a
  * new CA either, because the probe trusts that CA and the applications may not.
  *
- * Say that one operator raised the retention to 90 days last week. Today a colleague deploys from an older copy of the folder,
- * which still says 7 days. That deploy is refused: it would delete records, and the hosts' notes show that this folder has
+ * Say that one operator raised the retention to 90 days last week. Today a colleague deploys from an older copy of the directory,
+ * which still says 7 days. That deploy is refused: it would delete records, and the hosts' notes show that this directory has
  * missed a deploy. A missing file of shared settings counts as the same kind of accident.
  *
  * Refusing every shorter retention would be simpler, but would break the scripts of operators who mean it. So a deletion from a
- * current, complete folder only gets a warning that names the topics. `--allow-deletion` overrides that refusal.
+ * current, complete directory only gets a warning that names the topics. `--allow-deletion` overrides that refusal.
  *
  * Certificates from a CA that the nodes do not trust yet are refused, and so is an older copy that would bring back a replaced
  * password or CA. `--allow-lock-out` overrides both. Everything else here is a warning.
@@ -20,7 +20,7 @@ import { counted, listText } from '../../foundation/base/index.ts'
 import { type AnyKey, brokerKeys, namesSecret } from '../../foundation/config/index.ts'
 import { sharedSettingsFile } from '../init/cluster-plan.ts'
 import { certificatesIn, certificatesOnlyIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
-import { hasMissed, historyFile } from './folder-history.ts'
+import { hasMissed, historyFile } from './directory-history.ts'
 import { programOf } from './host-script.ts'
 import type { ClusterView, Target, Wanted } from './model.ts'
 import { changedKeys, listOf, type Settings, settingsOf, shownKey } from './node-settings.ts'
@@ -86,7 +86,7 @@ function outdatedSigns({ history, lacksSharedSettings }: Wanted, { machine, host
     signs.push(
       `This is an older copy of the folder: it lacks the deploy of ${note.time} from ${note.place}, and may undo it`,
     )
-  // A folder of release 0.9 has never had that file.
+  // A directory of release 0.9 has never had that file.
   if (
     lacksSharedSettings &&
     (note?.hasSharedSettings ? keys.length > 0 : !note && keys.some((key) => !settings.has(key)))

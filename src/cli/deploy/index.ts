@@ -1,13 +1,14 @@
 /**
- * deploy: makes machines run what the folder of `rookery init` says. It has no daemon, and no state besides the folder and
+ * deploy: makes machines run what the directory of `rookery init` says. It has no daemon, and no state besides the directory and
  * the hosts.
  *
  *   model.ts         `Wanted`, `HostState`, `ClusterView` and `Step`: read it first
- *   wanted.ts        reads the folder; node-settings.ts merges and compares settings; archive.ts has the releases
+ *   wanted.ts        reads the directory; node-settings.ts merges and compares settings; archive.ts has the releases
  *   probe.ts         asks the hosts and the cluster for their states
  *   plan.ts          `planDeploy`, a pure function from those states to refusals or steps; refusals.ts has the refusals
  *                    harm.ts finds deletions and lock-outs; node-logins.ts plans a new password for the nodes
- *   folder-history.ts   the notes by which an older copy of the folder is recognized
+ *   directory-history.ts
+ *                    the notes by which an older copy of the directory is recognized
  *   runner.ts        executes the steps, and decides nothing
  *   remote.ts        `Remote`, the only way to a host: the system's ssh, or a local shell for `rookery install`
  *   hosts.ts         holds the locks, and calls the two programs that run on a host:
@@ -35,7 +36,7 @@
  * - A deploy succeeds only after a write and a read through the cluster.
  */
 export { ownArchives, readArchive } from './archive.ts'
-export { notingDeploy } from './folder-history.ts'
+export { notingDeploy } from './directory-history.ts'
 export { Hosts } from './hosts.ts'
 export type { Plan } from './model.ts'
 export { planDeploy, planInstall, releaseFor } from './plan.ts'
@@ -43,4 +44,4 @@ export { probe } from './probe.ts'
 export { localRemote, sshRemote } from './remote.ts'
 export { runSteps } from './runner.ts'
 export { stepLines } from './step-lines.ts'
-export { readMachineFolder, readWanted } from './wanted.ts'
+export { readMachineDirectory, readWanted } from './wanted.ts'

@@ -3,7 +3,7 @@ import type { Machine, RemovedMachine } from '../init/cluster-plan.ts'
 import type { NodeStatus } from './agent/change-node.ts'
 import type { Release } from './archive.ts'
 
-/** The cluster as the folder and the command line describe it. */
+/** The cluster as the directory and the command line describe it. */
 export interface Wanted {
   readonly clusterId: string
   readonly machines: readonly WantedMachine[]
@@ -17,8 +17,8 @@ export interface Wanted {
   readonly allowsDeletion?: boolean | undefined
   readonly allowsLockOut?: boolean | undefined
   readonly lacksSharedSettings?: boolean
-  /** Undefined for `rookery install`, which has only one machine's folder. */
-  readonly history?: FolderHistory
+  /** Undefined for `rookery install`, which has only one machine's directory. */
+  readonly history?: DirectoryHistory
   /** The admin's login, if `rookery init` has ever changed its password. */
   readonly changedAdmin?: Login | undefined
   readonly nowMs: number
@@ -29,10 +29,10 @@ export interface Login {
   readonly password: string
 }
 
-export interface FolderHistory {
-  /** This computer and the folder's path. */
+export interface DirectoryHistory {
+  /** This computer and the directory's path. */
   readonly place: string
-  /** The deploys that this copy of the folder has made or caught up with. */
+  /** The deploys that this copy of the directory has made or caught up with. */
   readonly deployIds: readonly string[]
   /** See `revisionsOf`. */
   readonly revisions?: readonly string[]
@@ -46,14 +46,14 @@ export interface FolderHistory {
 export interface DeployNote {
   readonly id: string
   readonly time: string
-  /** The computer and the folder's path. The hosts store it under this name. */
+  /** The computer and the directory's path. The hosts store it under this name. */
   readonly place: string
-  /** False if the folder was read-only, and so lacks the id. */
+  /** False if the directory was read-only, and so lacks the id. */
   readonly isInFolder: boolean
   readonly hasSharedSettings: boolean
-  /** Set if the folder was a clean checkout. */
+  /** Set if the directory was a clean checkout. */
   readonly revision?: string | undefined
-  /** Git's id of the deployed cluster.properties, if the folder was a checkout. The file may be committed only afterwards. */
+  /** Git's id of the deployed cluster.properties, if the directory was a checkout. The file may be committed only afterwards. */
   readonly settingsId?: string | undefined
 }
 

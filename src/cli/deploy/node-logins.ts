@@ -35,7 +35,7 @@ export function loginsOf(text: string): NodeLogins | undefined {
 export interface LoginChange {
   /** The changes for the nodes that are not ready, with a login that the others accept. */
   readonly joining: readonly Target[]
-  /** They end with the folder's settings on every node. */
+  /** They end with the directory's settings on every node. */
   readonly steps: readonly Step[]
 }
 
@@ -99,7 +99,7 @@ class Rounds {
         this.#restart(target, { own: login, accepted }, `log in as ${login.name}`)
   }
 
-  /** A node's first change also brings all other changes of the folder. */
+  /** A node's first change also brings all other changes of the directory. */
   changeOf(target: Target, reason?: string, isLast = false): NodeChange {
     const { change, machine } = target
     const isFirst = !this.#changed.has(target)

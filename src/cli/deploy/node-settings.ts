@@ -19,7 +19,7 @@ export function settingsOf(text: string): Settings {
 
 /**
  * Puts the settings for all nodes behind the lines that `rookery init` wrote, and before those that the operator has added
- * for this node. A folder of 0.9 also gets the mark file.
+ * for this node. A directory of 0.9 also gets the mark file.
  */
 export function mergedSettings(
   ownText: string,

@@ -6,7 +6,7 @@ import { createServer } from 'node:net'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
-import { createPrivateFiles, temporaryPrivateFolder } from '../local-files/private-files.ts'
+import { createPrivateFiles, temporaryPrivateDirectory } from '../local-files/private-files.ts'
 
 export interface Remote {
   /**
@@ -34,7 +34,7 @@ export interface SshOptions {
 const sshSettings = ['BatchMode=yes', 'ConnectTimeout=15', 'ServerAliveInterval=5', 'ServerAliveCountMax=6']
 
 /** A socket's path has at most 104 bytes on macOS, of which ssh takes 17. A settings file would interpret other characters. */
-const socketFolder = /^\/[\w./-]{1,79}$/
+const socketDirectory = /^\/[\w./-]{1,79}$/
 
 /** A host's first command is its lock, which lasts for the whole run. The others share its connection, since firewalls count logins. */
 export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Remote> {
@@ -44,19 +44,19 @@ export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Rem
     ...(sshUser === undefined ? [] : ['-l', sshUser]),
     ...(sshConfig === undefined ? [] : ['-F', sshConfig]),
   ]
-  const folder = await temporaryPrivateFolder('rookery-ssh-').catch(() => undefined)
+  const directory = await temporaryPrivateDirectory('rookery-ssh-').catch(() => undefined)
   const sharing = new Map<string, Promise<string[]>>()
 
   /** ssh takes the first value of a setting. So it shows ours, which come last, only if the user has set none. */
   async function sharingOptions(host: string, name: string): Promise<string[]> {
-    if (folder === undefined || !socketFolder.test(folder.path)) return []
-    await checkSocket(join(folder.path, `${name}.test`))
+    if (directory === undefined || !socketDirectory.test(directory.path)) return []
+    await checkSocket(join(directory.path, `${name}.test`))
     const files =
       sshConfig === undefined ? [join(homedir(), '.ssh/config'), '/etc/ssh/ssh_config'] : [resolve(sshConfig)]
-    const ours = ['controlmaster auto', `controlpath ${join(folder.path, name)}`]
+    const ours = ['controlmaster auto', `controlpath ${join(directory.path, name)}`]
     const text = [...files.map((file) => `Include "${file}"`), 'Host *', ...ours, ''].join('\n')
-    await createPrivateFiles(folder.path, { [`${name}.conf`]: text })
-    const { stdout } = await run('ssh', [...options, '-F', join(folder.path, `${name}.conf`), '-G', '--', host], '')
+    await createPrivateFiles(directory.path, { [`${name}.conf`]: text })
+    const { stdout } = await run('ssh', [...options, '-F', join(directory.path, `${name}.conf`), '-G', '--', host], '')
     const isFree = ours.every((line) => stdout.split('\n').includes(line))
     return isFree ? [...ours, 'controlpersist no'].flatMap((line) => ['-o', line]) : []
   }
@@ -70,7 +70,7 @@ export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Rem
         )
       return await run('ssh', [...options, ...(await sharing.get(host)!), '--', host, command], stdin, onLine)
     },
-    close: async () => await folder?.remove(),
+    close: async () => await directory?.remove(),
   }
 }
 

@@ -1,17 +1,17 @@
-/** Reads the wanted state from the folder of `rookery init`. */
+/** Reads the wanted state from the directory of `rookery init`. */
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { suggested } from '../../foundation/base/index.ts'
 import { UsageError } from '../exit.ts'
-import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
+import { directoryOf, type Machine, operatorDirectory, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
 import { nodeProperties } from '../init/machine-files.ts'
 import { adminPasswordIn, unappliedPasswords } from '../init/passwords.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
-import { historyWarnings, readHistory } from './folder-history.ts'
+import { historyWarnings, readHistory } from './directory-history.ts'
 import type { Admin, Wanted, WantedMachine } from './model.ts'
 import { advertisedAddressOf, mergedSettings, settingsOf } from './node-settings.ts'
 
-type FromFolder = Pick<
+type FromDirectory = Pick<
   Wanted,
   'clusterId' | 'machines' | 'removed' | 'lacksSharedSettings' | 'history' | 'changedAdmin'
 >
@@ -19,23 +19,23 @@ type FromFolder = Pick<
 /** Throws `UsageError` and `ConfigError`. */
 export function readWanted(
   directory: string,
-): FromFolder & { readonly admin: Admin; readonly warnings: readonly string[] } {
-  const planPath = join(directory, operatorFolder, 'cluster.json')
+): FromDirectory & { readonly admin: Admin; readonly warnings: readonly string[] } {
+  const planPath = join(directory, operatorDirectory, 'cluster.json')
   if (!existsSync(planPath))
     throw new UsageError(`${planPath} does not exist: run rookery init first, or give the cluster's folder with --dir`)
   const plan = parsePlan(readSettingsFile(planPath), planPath)
   const sharedPath = join(directory, sharedSettingsFile)
   const shared = existsSync(sharedPath) ? readSettingsFile(sharedPath) : ''
   const machines = plan.machines.map((machine) => {
-    const folder = join(directory, folderOf(machine.host))
-    if (!existsSync(folder))
-      throw new UsageError(`${folder} is missing: put it back, or make it again with rookery init --renew`)
-    return machineIn(folder, machine, shared, [nodeProperties(plan, machine)])
+    const path = join(directory, directoryOf(machine.host))
+    if (!existsSync(path))
+      throw new UsageError(`${path} is missing: put it back, or make it again with rookery init --renew`)
+    return machineIn(path, machine, shared, [nodeProperties(plan, machine)])
   })
   // Release 0.9 may have given the id of a removed machine to a new one.
   const removed = (plan.removed ?? []).filter(({ nodeId }) => machines.every((each) => each.nodeId !== nodeId))
   const formerPasswords = plan.formerAdminPasswords ?? []
-  const admin = { ...readAdmin(join(directory, operatorFolder, 'admin.properties')), formerPasswords }
+  const admin = { ...readAdmin(join(directory, operatorDirectory, 'admin.properties')), formerPasswords }
   const password = adminPasswordIn(admin.settings)
   const warnings = unappliedPasswords(
     plan,
@@ -71,9 +71,9 @@ function readAdmin(path: string): Omit<Admin, 'formerPasswords'> {
   return { settings: admin, truststore: store('ssl.truststore.location'), keystore: store('ssl.keystore.location') }
 }
 
-/** One machine's folder, as it is copied to that machine. Throws `UsageError` and `ConfigError`. */
-export function readMachineFolder(folder: string, sharedPath: string | undefined): FromFolder {
-  const path = join(folder, 'node.properties')
+/** One machine's directory, as it is copied to that machine. Throws `UsageError` and `ConfigError`. */
+export function readMachineDirectory(directory: string, sharedPath: string | undefined): FromDirectory {
+  const path = join(directory, 'node.properties')
   const settings = settingsOf(readSettingsFile(path))
   const [clusterId, nodeId] = [settings.get('cluster.id'), Number(settings.get('node.id'))]
   const host = advertisedAddressOf(settings)?.replace(/^\[?(.*?)\]?:\d+$/, '$1')
@@ -83,24 +83,24 @@ export function readMachineFolder(folder: string, sharedPath: string | undefined
   const shared = sharedPath === undefined ? '' : readSettingsFile(sharedPath)
   return {
     clusterId,
-    machines: [machineIn(folder, machine, shared, [], sharedPath)],
+    machines: [machineIn(directory, machine, shared, [], sharedPath)],
     removed: [],
     lacksSharedSettings: sharedPath === undefined,
   }
 }
 
 function machineIn(
-  folder: string,
+  directory: string,
   machine: Machine,
   shared: string,
   generated: readonly string[],
   sharedName?: string,
 ): WantedMachine {
-  const read = (name: string) => readSettingsFile(join(folder, name))
+  const read = (name: string) => readSettingsFile(join(directory, name))
   const own = read('node.properties')
   return {
     ...machine,
-    ...mergedSettings(own, shared, `${basename(resolve(folder))}/node.properties`, sharedName),
+    ...mergedSettings(own, shared, `${basename(resolve(directory))}/node.properties`, sharedName),
     scriptSettings: [own, ...generated],
     users: read('users.txt'),
     authorities: read('ca.pem'),

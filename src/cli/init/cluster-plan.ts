@@ -4,7 +4,7 @@ import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid, messageOf
 import { UsageError } from '../exit.ts'
 
 export const planFormat = 1
-export const operatorFolder = 'operator'
+export const operatorDirectory = 'operator'
 export const sharedSettingsFile = 'cluster.properties'
 
 export const passwordNames = ['admin', 'node', 'console', 'metrics'] as const
@@ -43,7 +43,7 @@ export function voterAddresses({ machines, port }: ClusterPlan): string[] {
 }
 
 /** Windows and scp take no colon in a path. */
-export function folderOf(host: string): string {
+export function directoryOf(host: string): string {
   return host.replaceAll(':', '_')
 }
 
@@ -68,7 +68,7 @@ export function parseHost(text: string): string {
   }
   const host = isIP(plain) === 6 ? new URL(`tcp://[${plain}]`).hostname.slice(1, -1) : plain
   if (isEveryAddress(host)) throw refuse('expected the address at which clients reach one machine')
-  if (host === operatorFolder)
+  if (host === operatorDirectory)
     throw refuse("that is the name of the operator's folder. Use the machine's full name or its address")
   return host
 }

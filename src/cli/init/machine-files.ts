@@ -1,4 +1,4 @@
-/** The files of one machine. Their paths are relative, so a node runs wherever its folder is copied. */
+/** The files of one machine. Their paths are relative, so a node runs wherever its directory is copied. */
 import { addressText, isLoopback, suggested } from '../../foundation/base/index.ts'
 import { type ClusterPlan, type Machine, planFormat, voterAddresses } from './cluster-plan.ts'
 import { type Entry, entriesOf, linesOf } from './properties-text.ts'

@@ -1,5 +1,5 @@
 /**
- * Replaces the passwords and the CA in the folder of `rookery init`. It needs no key of the present CA, which may be lost or
+ * Replaces the passwords and the CA in the directory of `rookery init`. It needs no key of the present CA, which may be lost or
  * expired. Each function checks first, and can be repeated after an interruption.
  */
 import type { X509Certificate } from 'node:crypto'
@@ -7,11 +7,11 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { certificateFault, createAuthority, type KeyAndCertificate } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
-import { randomPassword, removePrivateFile, writeFolderFile } from '../local-files/private-files.ts'
+import { randomPassword, removePrivateFile, writeDirectoryFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
 import { note } from '../terminal/output.ts'
-import { authorityValidMs, certificatesIn, nodePemOf, readPair, readPlan, writePlan } from './cluster-folder.ts'
-import { folderOf, operatorFolder, type PasswordName, sharedSettingsFile } from './cluster-plan.ts'
+import { authorityValidMs, certificatesIn, nodePemOf, readPair, readPlan, writePlan } from './cluster-directory.ts'
+import { directoryOf, operatorDirectory, type PasswordName, sharedSettingsFile } from './cluster-plan.ts'
 import { adminPasswordIn, passwordKeys, unappliedPasswords, withPassword } from './passwords.ts'
 import { settingIn, withSetting } from './properties-text.ts'
 
@@ -19,8 +19,8 @@ function pathsIn(directory: string) {
   const plan = readPlan(directory)
   return {
     plan,
-    operator: (name: string) => join(directory, operatorFolder, name),
-    machines: (name: string) => plan.machines.map(({ host }) => join(directory, folderOf(host), name)),
+    operator: (name: string) => join(directory, operatorDirectory, name),
+    machines: (name: string) => plan.machines.map(({ host }) => join(directory, directoryOf(host), name)),
   }
 }
 
@@ -70,7 +70,7 @@ export async function replacePasswords(
   }
   // The plan comes first, so that the password which the cluster still has is never lost.
   await writePlan(directory, { ...plan, passwords, ...former })
-  for (const [path, text] of changed) await writeFolderFile(path, text)
+  for (const [path, text] of changed) await writeDirectoryFile(path, text)
   return names
 }
 
@@ -100,7 +100,7 @@ export async function replaceAuthority(directory: string, stage: AuthorityStage,
   const pems = await Promise.all(plan.machines.map(({ host }) => checkedPemOf(next, host, validMs, certificatePath)))
   if (stage === 'trust') {
     if (!isBegun)
-      await Promise.all([writeFolderFile(keyPath, next.key), writeFolderFile(certificatePath, next.certificate)])
+      await Promise.all([writeDirectoryFile(keyPath, next.key), writeDirectoryFile(certificatePath, next.certificate)])
     return await changeTrust(directory, (trusted) => [...trusted, ...without(added, trusted)])
   }
   const untrusting = [operator('ca.pem'), ...machines('ca.pem')].find(
@@ -117,13 +117,13 @@ export async function replaceAuthority(directory: string, stage: AuthorityStage,
     const [own, trusted] = [read(machines('node.pem')), read([operator('ca.pem'), ...machines('ca.pem')])]
     // Only the issuers of the nodes' certificates leave. Another CA may be that of client certificates.
     const issuers = trusted.filter(({ publicKey }) => own.some((each) => each.verify(publicKey)))
-    await writeFolderFile(
+    await writeDirectoryFile(
       oldPath,
       [...new Set((own.length === 0 ? trusted.slice(0, 1) : issuers).map(String))].join(''),
     )
   }
-  await writeFolderFile(operator('ca.key'), next.key)
-  for (const [index, path] of machines('node.pem').entries()) await writeFolderFile(path, pems[index]!)
+  await writeDirectoryFile(operator('ca.key'), next.key)
+  for (const [index, path] of machines('node.pem').entries()) await writeDirectoryFile(path, pems[index]!)
 }
 
 async function checkedPemOf(
@@ -157,7 +157,7 @@ async function changeTrust(
   if (inline !== undefined) files.unshift({ path, text: withSetting(admin, key, changed(inline).trim()) })
   else if (files.every((file) => resolve(file.path) !== resolve(location)))
     note(`Warning: ${path} has a trust store of its own. Give that store the certificates of ${operator('ca.pem')}`)
-  for (const { path, text } of files) await writeFolderFile(path, text)
+  for (const { path, text } of files) await writeDirectoryFile(path, text)
 }
 
 function without(certificates: readonly X509Certificate[], others: readonly X509Certificate[]): X509Certificate[] {

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import {
   type ConfigInput,
-  metadataLogFolder,
+  metadataLogDirectory,
   type ParsedConfig,
   parseConfig,
   parseProperties,
@@ -23,7 +23,7 @@ export function stoppedNodeConfig(fileName: string | undefined, overrides: reado
     basename(fileName) === markerName &&
     [...parseProperties(input.file!)].some(({ key }) => key === 'nodes')
   if (!isMarker) {
-    enterNodeFolder(input)
+    enterNodeDirectory(input)
     return parseConfig(input)
   }
   const rest = { ...configInputOf(undefined), overrides }
@@ -42,10 +42,10 @@ export function stoppedNodeConfig(fileName: string | undefined, overrides: reado
 }
 
 /**
- * A node's relative paths start at its working directory. That is usually the folder of its settings file, so this process
+ * A node's relative paths start at its working directory. That is usually where its settings file is, so this process
  * goes there if the node's files are there and not here.
  */
-export function enterNodeFolder(input: ConfigInput): void {
+export function enterNodeDirectory(input: ConfigInput): void {
   if (input.fileName === undefined) return
   const settings = readSources(input, { problems: [], warnings: [] })
   const relativePaths = (...keys: readonly string[]) =>
@@ -54,10 +54,10 @@ export function enterNodeFolder(input: ConfigInput): void {
       .flatMap((path) => (isAbsolute(path.trim()) ? [] : path.trim() || []))
   const hasLogDirs = settings.has('log.dirs') || settings.has('log.dir')
   const directories = [...relativePaths('log.dirs', 'log.dir', 'metadata.log.dir'), ...(hasLogDirs ? [] : ['data'])]
-  const data = directories.flatMap((path) => [join(path, 'meta.properties'), join(path, metadataLogFolder)])
-  // The data counts most, because the folder from which a node was installed has its certificates too.
+  const data = directories.flatMap((path) => [join(path, 'meta.properties'), join(path, metadataLogDirectory)])
+  // The data counts most, because the directory from which a node was installed has its certificates too.
   for (const signs of [data, relativePaths('node.mark.file'), relativePaths('ssl.keystore.location')]) {
-    const isIn = (folder: string) => signs.some((path) => existsSync(join(folder, path)))
+    const isIn = (directory: string) => signs.some((path) => existsSync(join(directory, path)))
     if (isIn('.')) return
     if (!isIn(dirname(input.fileName))) continue
     process.chdir(dirname(input.fileName))
@@ -67,7 +67,7 @@ export function enterNodeFolder(input: ConfigInput): void {
 
 function onlySurvivorIn(directory: string): string {
   const ids = readdirSync(directory)
-    .filter((name) => existsSync(join(directory, name, metadataLogFolder)))
+    .filter((name) => existsSync(join(directory, name, metadataLogDirectory)))
     .flatMap((name) => /^node-(\d+)$/.exec(name)?.[1] ?? [])
   if (ids.length === 1) return ids[0]!
   const found = ids.length === 0 ? 'no node' : `the nodes ${ids.join(', ')}`

@@ -11,7 +11,7 @@ import {
   parseControlRecord,
   readRecords,
 } from '../../foundation/protocol/index.ts'
-import type { SegmentFile } from './folder.ts'
+import type { SegmentFile } from './partition-directory.ts'
 import { type ScanFault, scanSegment } from './scan.ts'
 
 export interface DumpOptions {

@@ -1,7 +1,7 @@
 /** A fault, or a note that helps to judge the other findings. */
 export interface Finding {
   readonly level: 'fault' | 'note'
-  /** `orders-0/00000000000000000000.log`, from the folder of `log.dirs`. */
+  /** `orders-0/00000000000000000000.log`, from the directory of `log.dirs`. */
   readonly file: string
   /** Byte position in the file; undefined if the finding concerns the whole file. */
   readonly position?: number

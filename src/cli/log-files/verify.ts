@@ -39,8 +39,8 @@ import {
   type Verdict,
 } from '../../storage/log/index.ts'
 import type { Findings } from './findings.ts'
-import type { PartitionFolder, SegmentFile } from './folder.ts'
 import { readIndexFile, withoutRoom } from './index-files.ts'
+import type { PartitionDirectory, SegmentFile } from './partition-directory.ts'
 import { type ScanEnd, type ScanFault, type ScannedBatch, scanSegment } from './scan.ts'
 import { TransactionCheck } from './transaction-check.ts'
 
@@ -63,7 +63,7 @@ export interface VerifyOptions {
 export interface Checkpoints extends KnownDirectory {
   /** The last broker shut down cleanly. */
   readonly isClean: boolean
-  /** False if the directory has no `meta.properties`, as when a partition's folder was copied out of its directory. */
+  /** False if the directory has no `meta.properties`, as when a partition's directory was copied out of its log directory. */
   readonly isLogDirectory: boolean
 }
 
@@ -77,10 +77,10 @@ export async function readCheckpoints(directory: string, { files, findings }: Ve
   return { ...known, isClean: await has('.kafka_cleanshutdown'), isLogDirectory: await has('meta.properties') }
 }
 
-/** Verifies the folder's identity and its entries other than partitions. */
+/** Verifies the directory's identity and its entries other than partitions. */
 export async function verifyDirectory(
   directory: string,
-  partitions: readonly PartitionFolder[],
+  partitions: readonly PartitionDirectory[],
   checkpoints: Checkpoints,
   { files, findings, isMoving }: VerifyOptions,
 ): Promise<void> {
@@ -116,19 +116,19 @@ export async function verifyDirectory(
   }
 }
 
-/** Verifies every file of a partition's folder. */
+/** Verifies every file of a partition's directory. */
 export async function verifyPartition(
-  folder: PartitionFolder,
+  directory: PartitionDirectory,
   checkpoints: Checkpoints,
   options: VerifyOptions,
 ): Promise<void> {
   // The verifier reports a damaged `partition.metadata` itself.
-  const topicId = await readPartitionMetadata(options.files, folder.path).catch(() => undefined)
-  const known = knownOffsetsOf(checkpoints, folder.name, topicId)
-  const log = await readInspectedLog(options.files, folder.path, folder.files, known).catch((error: unknown) => {
-    options.findings.fault(`${folder.name}/tiering-checkpoint`, messageOf(error))
+  const topicId = await readPartitionMetadata(options.files, directory.path).catch(() => undefined)
+  const known = knownOffsetsOf(checkpoints, directory.name, topicId)
+  const log = await readInspectedLog(options.files, directory.path, directory.files, known).catch((error: unknown) => {
+    options.findings.fault(`${directory.name}/tiering-checkpoint`, messageOf(error))
   })
-  if (log !== undefined) await new PartitionVerifier(folder, checkpoints, known, log, options).run()
+  if (log !== undefined) await new PartitionVerifier(directory, checkpoints, known, log, options).run()
 }
 
 /** Offsets that no batch has. The verdict on them waits until the whole log has shown whether it was compacted. */
@@ -147,7 +147,7 @@ function verdictOn(evidence: Evidence): Verdict {
 }
 
 /**
- * Checks one partition's folder for `rookery log verify`, and changes no file. It reads every batch once, and compares it
+ * Checks one partition's directory for `rookery log verify`, and changes no file. It reads every batch once, and compares it
  * with its neighbours, the indexes and the leader epochs. Then it checks the snapshots and the directory's checkpoints.
  *
  * Say that a batch has a wrong CRC. The verifier reports its file and position, and asks the table in
@@ -155,7 +155,7 @@ function verdictOn(evidence: Evidence): Verdict {
  * faults of all segments.
  */
 class PartitionVerifier {
-  readonly #folder: PartitionFolder
+  readonly #directory: PartitionDirectory
   readonly #checkpoints: Checkpoints
   readonly #known: KnownOffsets
   readonly #log: InspectedLog
@@ -175,7 +175,7 @@ class PartitionVerifier {
   #isCompacted: boolean
 
   constructor(
-    folder: PartitionFolder,
+    directory: PartitionDirectory,
     checkpoints: Checkpoints,
     known: KnownOffsets,
     log: InspectedLog,
@@ -183,25 +183,25 @@ class PartitionVerifier {
   ) {
     this.#known = known
     this.#log = log
-    this.#folder = folder
+    this.#directory = directory
     this.#checkpoints = checkpoints
     this.#options = options
     this.#findings = options.findings
     // A running broker may replace a segment after its index was read.
-    const indexedOffset = options.isMoving ? 0 : (folder.files.snapshots.at(-1) ?? 0)
+    const indexedOffset = options.isMoving ? 0 : (directory.files.snapshots.at(-1) ?? 0)
     this.#transactions = new TransactionCheck(options.findings, indexedOffset)
-    this.#isCompacted = log.cleanedOffset >= 0 || folder.topic.startsWith('__')
+    this.#isCompacted = log.cleanedOffset >= 0 || directory.topic.startsWith('__')
   }
 
   async run(): Promise<void> {
-    const { segments, name, path } = this.#folder
+    const { segments, name, path } = this.#directory
     this.#findings.counts.partitions++
     await this.#readMetadata(path)
-    if (segments.length === 0 && this.#folder.topic === metadataTopic) {
+    if (segments.length === 0 && this.#directory.topic === metadataTopic) {
       this.#findings.note(name, 'Skipped: the broker checks its metadata log at each start')
       return
     }
-    const bases = this.#folder.files.segments
+    const bases = this.#directory.files.segments
     for (const segment of segments) {
       await this.#readable(segment, bases.find((next) => next > segment.baseOffset) ?? Number.POSITIVE_INFINITY)
     }
@@ -211,7 +211,7 @@ class PartitionVerifier {
     this.#transactions.onEnd(name)
     await this.#snapshots()
     this.#offsets()
-    const left = this.#folder.files.names.filter((each) => /\.(?:cleaned|swap|deleted|tmp)$/.test(each))
+    const left = this.#directory.files.names.filter((each) => /\.(?:cleaned|swap|deleted|tmp)$/.test(each))
     if (left.length > 0) {
       const others = left.length === 1 ? '' : ` and ${left.length - 1} more`
       this.#findings.note(name, `${left[0]}${others}: temporary files of an unfinished operation, such as compaction`)
@@ -223,9 +223,9 @@ class PartitionVerifier {
     try {
       await readPartitionMetadata(files, path)
     } catch (error) {
-      this.#findings.fault(`${this.#folder.name}/partition.metadata`, messageOf(error))
+      this.#findings.fault(`${this.#directory.name}/partition.metadata`, messageOf(error))
     }
-    const file = `${this.#folder.name}/leader-epoch-checkpoint`
+    const file = `${this.#directory.name}/leader-epoch-checkpoint`
     try {
       this.#epochs = await readEpochs(files, path)
       this.#hasEpochs = this.#epochs.length > 0
@@ -251,7 +251,7 @@ class PartitionVerifier {
       const { code, path } = error as NodeJS.ErrnoException
       if (code === undefined) throw error
       this.#nextOffset = undefined
-      const file = path === undefined ? segment.name : `${this.#folder.name}/${basename(path)}`
+      const file = path === undefined ? segment.name : `${this.#directory.name}/${basename(path)}`
       if (code === 'ENOENT' && this.#options.isMoving)
         this.#findings.note(file, 'The file was deleted during the check')
       else this.#findings.fault(file, `The file cannot be read (${code})`)
@@ -396,7 +396,7 @@ class PartitionVerifier {
     if (end.fault !== undefined) this.#onBadEnd(segment, nextBase, end, end.fault)
     if (nextBase === Number.POSITIVE_INFINITY) return
     const endOffset = Math.max(this.#endOffset, segment.baseOffset)
-    // A copied folder has no checkpoint that says how far it was synced, so its closed segments count as synced.
+    // A copied directory has no checkpoint that says how far it was synced, so its closed segments count as synced.
     const log = this.#checkpoints.isLogDirectory ? this.#log : { ...this.#log, recoveryPoint: nextBase }
     const evidence = await evidenceAtEnd(log, { segment: segment.baseOffset, endOffset, fault: undefined }, nextBase)
     if (evidence.finding === 'nothing') return
@@ -439,7 +439,7 @@ class PartitionVerifier {
   }
 
   #judgeGaps(): void {
-    const { mayHaveGaps } = this.#checkpoints.marks.get(this.#folder.name) ?? {}
+    const { mayHaveGaps } = this.#checkpoints.marks.get(this.#directory.name) ?? {}
     // Earlier releases and Apache Kafka don't record that a log may have gaps. A flipped bit in a synced batch would make it
     // overlap the next batch or the recovery point, which is a fault of its own. So any other synced gap was written that way.
     const isUnknown = mayHaveGaps === undefined && !this.#isCompacted
@@ -460,8 +460,8 @@ class PartitionVerifier {
 
   async #judgeOrphans(): Promise<void> {
     const { files, isMoving } = this.#options
-    const { name, path } = this.#folder
-    for (const baseOffset of this.#folder.files.orphans) {
+    const { name, path } = this.#directory
+    for (const baseOffset of this.#directory.files.orphans) {
       const verdict = verdictOn(evidenceOfOrphan(this.#log, baseOffset))
       if (verdict === 'sound') continue
       // The listing may have caught a running broker between two of a segment's files.
@@ -474,10 +474,10 @@ class PartitionVerifier {
 
   async #snapshots(): Promise<void> {
     const { findings, isMoving } = this.#options
-    for (const offset of this.#folder.files.snapshots) {
+    for (const offset of this.#directory.files.snapshots) {
       const each = segmentFileName(offset, 'snapshot')
-      const file = `${this.#folder.name}/${each}`
-      const bytes = await readFile(join(this.#folder.path, each)).catch(() => undefined)
+      const file = `${this.#directory.name}/${each}`
+      const bytes = await readFile(join(this.#directory.path, each)).catch(() => undefined)
       if (bytes === undefined) continue // removed meanwhile
       const entries = decodeProducerSnapshot(bytes)
       if (entries === undefined) findings.fault(file, 'The producer snapshot is corrupt: its CRC or length is wrong')
@@ -496,14 +496,14 @@ class PartitionVerifier {
 
   /** Exclusive. */
   get #logEndOffset(): number {
-    return Math.max(this.#endOffset, this.#folder.segments.at(-1)?.baseOffset ?? 0)
+    return Math.max(this.#endOffset, this.#directory.segments.at(-1)?.baseOffset ?? 0)
   }
 
   /** Checks this partition's entries in the directory's checkpoints. */
   #offsets(): void {
     const { findings, isMoving } = this.#options
-    const { name } = this.#folder
-    if (this.#folder.topic === metadataTopic) return
+    const { name } = this.#directory
+    if (this.#directory.topic === metadataTopic) return
     const end = this.#logEndOffset
     const { recoveryPoint, logStartOffset, highWatermark } = this.#known
     const report = (file: string, what: string, offset: number) => {

@@ -112,7 +112,7 @@ export {
   type Placement,
   type ReassignmentChange,
 } from './admin/reassignments.ts'
-export { moveToFolders, notInFolders, type ReplicaFolder } from './admin/replica-folders.ts'
+export { moveToDirectories, notInDirectories, type ReplicaDirectory } from './admin/replica-directories.ts'
 export { copiedBytes, type ReplicaSizes, replicaSizes, sizesForListing, totalBytes } from './admin/replica-sizes.ts'
 export { describeRescue, findRescueWarnings } from './admin/rescue.ts'
 export { findRetentionHolders } from './admin/retention-holders.ts'

@@ -30,7 +30,7 @@ export interface QuorumMember {
   readonly lastCaughtUpMs: number | null
 }
 
-/** A node and its metadata folder, which together have a vote. */
+/** A node and its metadata directory, which together have a vote. */
 interface QuorumVoter {
   readonly id: BrokerId
   readonly directoryId: Uuid

@@ -18,9 +18,9 @@
  * - A request is answered when it is committed and this broker's image has it; a client that reads its own write finds
  *   it. Periodic heartbeats don't wait for the image, which a stalled disk holds back.
  * - No producer id is handed out twice, whatever crashes: a block is used only after its entry is committed.
- * - The cluster's id is in meta.properties of every node's folders, which is checked before anything is opened, and in
+ * - The cluster's id is in meta.properties of every node's directories, which is checked before anything is opened, and in
  *   the first entry of the metadata log and every snapshot, which catches a log that was put under another node's
- *   folder.
+ *   directory.
  *
  * - The controller shares Raft's event loop, so a decision gets its entry's index synchronously. `BrokerLifecycle`
  *   always runs on the broker's event loop, so heartbeats stop if the broker hangs.

@@ -10,7 +10,7 @@ import type { RaftTransport } from './transport.ts'
 export interface RaftNodeOptions {
   readonly id: NodeId
   /**
-   * Id of the folder that holds the Raft log (`meta.properties`); a wiped one gets a new id, and with it no vote
+   * Id of the directory that holds the Raft log (`meta.properties`); a wiped one gets a new id, and with it no vote
    * (KIP-853).
    */
   readonly directoryId: Uuid

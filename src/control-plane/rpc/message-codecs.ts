@@ -5,7 +5,7 @@ import { messageOf } from '../../foundation/base/index.ts'
 import { RpcError } from './errors.ts'
 import type { MessageCodec, NodeMessages } from './messages.ts'
 
-// The package's root is three folders above this source, and two above a chunk of the build.
+// The package's root is three directories above this source, and two above a chunk of the build.
 const protoFile = join(import.meta.dirname, import.meta.url.endsWith('.ts') ? '../../..' : '../..', 'proto/node.proto')
 
 /** The codecs of `proto/node.proto`. */

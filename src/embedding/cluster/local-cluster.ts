@@ -148,7 +148,7 @@ export class LocalCluster {
     rpc: Pick<Surroundings, 'grpc' | 'messages'>,
   ) {
     const inMemory = temporary === undefined
-    const folder = temporary?.path ?? '/memory'
+    const directory = temporary?.path ?? '/memory'
     this.observation = new Observation({
       brokers: () => this.nodes.flatMap(({ broker }) => broker ?? []),
       absences: () => this.nodes.flatMap(({ id, state }) => (state === 'running' ? [] : `node ${id} is ${state}`)),
@@ -167,7 +167,7 @@ export class LocalCluster {
       const platform = inMemory ? { ...real, files: createMemoryFiles() } : real
       const config = (port: number, registryPort: number) => {
         const { client, registry } = this.#reserved.get(id) ?? {}
-        const logDir = `${folder}/${nodeName(id)}`
+        const logDir = `${directory}/${nodeName(id)}`
         return clusterNodeConfig(options, id, logDir, client?.port ?? port, registry?.port ?? registryPort)
       }
       const logger = options.logger(id, platform)

@@ -60,9 +60,9 @@ export interface ParsedConfig extends TopicDefaults, SaslConfig {
   readonly roles: Roles
   /** The node is permanently a quorum of one, and has no connections to other nodes. */
   readonly isAlone: boolean
-  /** Data folders as written, possibly relative; at least one. A controller-only node has just its metadata folder. */
+  /** Data directories as written, possibly relative; at least one. A controller-only node has just its metadata directory. */
   readonly logDirs: readonly string[]
-  /** The folder of the metadata log; mostly the first of `logDirs`. */
+  /** The directory of the metadata log; mostly the first of `logDirs`. */
   readonly metadataLogDir: string
   /** Client listeners: at least one on a broker, none on a controller-only node. */
   readonly listeners: readonly ListenerConfig[]

@@ -123,7 +123,7 @@ function synonymsOf(key: string): readonly string[] {
   return otherSynonyms.find((names) => names.includes(key)) ?? equivalentBrokerKeys(key)
 }
 
-/** Kafka's images format their folder with this id, and accept any text for it. */
+/** Kafka's images format their directory with this id, and accept any text for it. */
 function readImageClusterId(env: Environment, warnings: string[]): Setting[] {
   const names = ['KAFKA_CFG_CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
   // Outside the image a name without a prefix may belong to any program.

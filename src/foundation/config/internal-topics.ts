@@ -7,8 +7,8 @@ export const offsetsTopic = '__consumer_offsets'
 export const transactionsTopic = '__transaction_state'
 /** Holds the state of share partitions. */
 export const shareStateTopic = '__share_group_state'
-/** Folder of the metadata log inside its log directory, named as in Kafka. */
-export const metadataLogFolder = `${metadataTopic}-0`
+/** Directory of the metadata log inside its log directory, named as in Kafka. */
+export const metadataLogDirectory = `${metadataTopic}-0`
 
 /** The broker writes these topics itself. Clients only read them. */
 export function isInternalTopic(name: string): boolean {

@@ -1,6 +1,6 @@
 import { addressText, RookeryError } from '../base/index.ts'
 
-/** A call on a file or folder failed. `systemCode` decides what to do: ENOSPC, EIO, ENOENT, EACCES, EFBIG ... */
+/** A call on a file or directory failed. `systemCode` decides what to do: ENOSPC, EIO, ENOENT, EACCES, EFBIG ... */
 export class FileError extends RookeryError {
   override readonly code = 'FILE_FAILED'
   /** The port's call: open, read, write, sync, truncate, rename ... */
@@ -37,7 +37,7 @@ export class NetworkError extends RookeryError {
   }
 }
 
-/** Another process, or another node in this process, uses the folder. */
+/** Another process, or another node in this process, uses the directory. */
 export class DirectoryLockedError extends RookeryError {
   override readonly code = 'DIRECTORY_LOCKED'
   readonly path: string

@@ -1,7 +1,7 @@
 /**
  * platform: all access to the operating system. Clock and timers, randomness, files, TCP, and work off the event loop.
  *
- * Above this folder nothing reads a clock, draws a random number, sets a timer or opens a file or socket directly; that
+ * Above this directory nothing reads a clock, draws a random number, sets a timer or opens a file or socket directly; that
  * is what lets a whole node, and a whole cluster, run in one process from one seed.
  *
  *   ports.ts        the contract: read it first; every comment there binds both implementations

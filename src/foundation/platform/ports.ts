@@ -86,7 +86,7 @@ export interface Random {
 /**
  * Files. A path is absolute. Every fault is a `FileError` with the operation, the path and the system's code
  * (ENOSPC, EIO, ENOENT ...). Written data is durable only after `sync` of the file, and a file's name (created,
- * renamed, removed) only after `syncDirectory` of its folder: the simulated disk forgets the rest at a crash.
+ * renamed, removed) only after `syncDirectory` of its directory: the simulated disk forgets the rest at a crash.
  *
  * The `...Sync` calls run on the event loop: only for the page cache (small writes to a segment, hot reads). The others
  * go through the thread pool.
@@ -116,29 +116,29 @@ export interface Files {
    * system refuses that. On other systems it is a plain read.
    */
   readFromDisk(path: string, target: Uint8Array, position: number): Promise<number | undefined>
-  /** The folder's entries, sorted by name. Undefined if the folder does not exist. */
+  /** The directory's entries, sorted by name. Undefined if the directory does not exist. */
   list(path: string): Promise<readonly DirectoryEntry[] | undefined>
   stat(path: string): Promise<FileStat | undefined>
   /** The kind of the entry itself: a link is not followed. Undefined if there is none. */
   kindOf(path: string): Promise<'file' | 'directory' | 'link' | undefined>
-  /** Creates the folder and its parents. No error if it exists. */
+  /** Creates the directory and its parents. No error if it exists. */
   makeDirectory(path: string): Promise<void>
-  /** Creates one folder, whose parent must exist. No error if the folder exists. */
+  /** Creates one directory, whose parent must exist. No error if the directory exists. */
   makeDirectorySync(path: string): void
   /** Replaces `to`. Both in one file system. */
   rename(from: string, to: string): Promise<void>
-  /** Synchronous `rename`, for a folder whose files are being accessed by path. */
+  /** Synchronous `rename`, for a directory whose files are being accessed by path. */
   renameSync(from: string, to: string): void
   /** One file; no error when it is not there. */
   remove(path: string): Promise<void>
   /** Removes a directory if it is empty. No error if it has entries or does not exist. */
   removeDirectory(path: string): Promise<void>
-  /** A folder with all that is inside; no error when it is not there. Only for one from `makeTemporaryDirectory`. */
+  /** A directory with all that is inside; no error when it is not there. Only for one from `makeTemporaryDirectory`. */
   removeTree(path: string): Promise<void>
   /** Makes the names inside `path` durable. */
   syncDirectory(path: string): Promise<void>
   /**
-   * Takes the exclusive right to use a folder, for as long as this process lives or until `release`; the lock of a dead
+   * Takes the exclusive right to use a directory, for as long as this process lives or until `release`; the lock of a dead
    * process doesn't count. Throws `DirectoryLockedError` (with the holder) when another process, or another
    * node in this one, holds it.
    */
@@ -150,7 +150,7 @@ export interface Files {
    * tell.
    */
   maxOpen(): Promise<number>
-  /** A new empty folder for temporary data, whose name begins with `prefix`. */
+  /** A new empty directory for temporary data, whose name begins with `prefix`. */
   makeTemporaryDirectory(prefix: string): Promise<string>
 }
 

@@ -4,7 +4,7 @@
  *
  * In reading order: `SchemaSource` is a schema with its references; `SchemaEngine` parses, compares, decodes and encodes;
  * `frameOf` finds the schema that a key or value names; `RecordDecoder` decodes records from `_schemas` alone.
- * Each type has a folder that implements `SchemaFormat`, and `topic/` has the records of `_schemas`.
+ * Each type has a directory that implements `SchemaFormat`, and `topic/` has the records of `_schemas`.
  *
  * Schemas and records come from users. So all work on them runs in an offload worker within `limits.ts`, and bad input
  * is a result, never a rejection. Nothing opens a URL or a file that a schema names. The parsers and their libraries

@@ -2,7 +2,7 @@ import { RookeryError } from '../base/index.ts'
 
 type Reason = 'invalid-schema' | 'invalid-data' | 'limit-exceeded'
 
-/** Ends a task whose input is bad. It never leaves this folder: `tasks.ts` turns it into a result. */
+/** Ends a task whose input is bad. It never leaves this directory: `tasks.ts` turns it into a result. */
 export class RefusalError extends RookeryError {
   override readonly code = 'SCHEMA_REFUSED'
   readonly reason: Reason

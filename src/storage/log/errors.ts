@@ -17,7 +17,7 @@ import type { SoundEnd } from './integrity/segment-check.ts'
  */
 export class StorageError extends RookeryError {
   readonly code = 'STORAGE_FAILED'
-  /** The file or folder at fault. */
+  /** The file or directory at fault. */
   readonly path: string
   /** The disk has no room: service resumes by itself when there is some. */
   readonly isDiskFull: boolean
@@ -171,7 +171,7 @@ export class OlderMetadataError extends StorageError {
 export class ClusterIdMismatchError extends RookeryError {
   readonly code = 'CLUSTER_ID_MISMATCH'
   readonly directory: string
-  /** The value in the folder's meta.properties. */
+  /** The value in the directory's meta.properties. */
   readonly stored: string
   readonly expected: string
 

@@ -10,7 +10,7 @@
  * - `journal/` makes small appends of all logs durable with one sync, and `Flusher` syncs one log's segments.
  * - `disk/` has `DiskScheduler`, at which all work takes turns that no acknowledgement waits for. docs/internals/disk.md has its rules.
  * - `integrity/verdicts.ts` is the table that says whether a partition's files are sound. `partition-loader.ts` asks it when it
- *   loads a folder. `integrity/` also has recovery, the scrubber and `log repair`.
+ *   loads a directory. `integrity/` also has recovery, the scrubber and `log repair`.
  * - `removal/removal.ts` lists every cause for which records leave a replica, and checks each removal.
  *   `removal/stray-logs.ts` and `removal/cut-copies.ts` describe what is set aside instead, and
  *   `directory/stored-log.ts` reads them for a refill.
@@ -23,7 +23,7 @@
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
  * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.
  *
- * A partition's folder, `<topic>-<partition>/`:
+ * A partition's directory, `<topic>-<partition>/`:
  *
  * | file                        | holds                                                                       |
  * |-----------------------------|-----------------------------------------------------------------------------|
@@ -61,9 +61,9 @@
  *   until it is synced, then `.log.swap`; from there on a start puts it in place. Holes it leaves between segments lie below
  *   a durable recovery point, so recovery doesn't take them for lost ends.
  * - A log moves as a copy of its files, `<topic>-<partition>.<id>-future/`, which takes its place between two syncs. A crash
- *   leaves one folder, or both with every durable record.
- * - While a directory can't be opened, no empty log is made for a partition that may be in it: it would count as the newer one.
- * - A partition's folder and files appear with its first append. A start removes one that was never synced.
+ *   leaves one directory, or both with every durable record.
+ * - While a log directory can't be opened, no empty log is made for a partition that may be in it: it would count as the newer one.
+ * - A partition's directory and files appear with its first append. A start removes one that was never synced.
  * - A whole replica is deleted only on evidence that a controller took it away. Without that it is set aside.
  * - Nothing waits for a turn at the disk while it holds a log's mutex.
  * - Only `own-files.ts` removes and renames, and only Rookery's names. `directory/foreign-entries.ts` tells a user's entries from ours.
@@ -147,7 +147,7 @@ export {
   type LogManagerSettings,
   openLogManager,
 } from './open-log-manager.ts'
-export { cutRecordsFolder, isStrayName } from './own-files.ts'
+export { cutRecordsDirectory, isStrayName } from './own-files.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { AbortedRanges } from './producers/aborted-ranges.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producers/producer-snapshot.ts'

@@ -4,7 +4,7 @@ import type { KnownOffsets } from './directory/known-offsets.ts'
 import type { CutTransaction, DoubtReason, Marks, SegmentCount } from './directory/replica-marks.ts'
 import type { LogEnvironment } from './environment.ts'
 
-/** The facts from outside a log's folder that show removed segments. */
+/** The facts from outside a log's directory that show removed segments. */
 export interface SegmentRecords extends SegmentCount, Pick<Marks, 'mayHaveGaps' | 'uploadedOffset'> {
   /** The checkpoint of the log starts was not lost, so a log without a line starts at 0. */
   readonly hasAllLogStarts: boolean
@@ -12,7 +12,7 @@ export interface SegmentRecords extends SegmentCount, Pick<Marks, 'mayHaveGaps' 
 
 export interface LoadOptions extends KnownOffsets {
   readonly environment: LogEnvironment
-  /** The partition's folder. */
+  /** The partition's directory. */
   readonly directory: string
   readonly config: TopicConfig
   /** The log was closed cleanly, so the load trusts its files and reads only its end. */

@@ -209,7 +209,7 @@ export class LocalLog implements PartitionLog {
     return this.#host.disk
   }
 
-  /** The partition's folder. */
+  /** The partition's directory. */
   get directory(): string {
     return this.#store.directory
   }
@@ -299,9 +299,9 @@ export class LocalLog implements PartitionLog {
     return this.#store.hasFiles
   }
 
-  /** True if the folder exists, or its creation was attempted. */
-  get hasFolder(): boolean {
-    return this.#store.hasFolder
+  /** True if the directory exists, or its creation was attempted. */
+  get hasDirectory(): boolean {
+    return this.#store.hasDirectory
   }
 
   /** Everything below is synced in the segments and was checked: recovery begins here. */
@@ -613,10 +613,10 @@ export class LocalLog implements PartitionLog {
   }
 
   /** Goes on in a directory with the same contents. `logFiles` has one file for each segment. Only within `withoutJournal`. */
-  useFolder(host: LogHost, journal: Journal, directory: string, logFiles: readonly BufferedFile[]): void {
+  useDirectory(host: LogHost, journal: Journal, directory: string, logFiles: readonly BufferedFile[]): void {
     this.#journaled.reset(journal)
     this.#host = host
-    this.#store.useFolder(host, directory, logFiles)
+    this.#store.useDirectory(host, directory, logFiles)
   }
 
   /** `exclusive`, for work on segments that a cleaning may be reading: it is aborted first. */

@@ -109,7 +109,7 @@ export interface LogSpec {
 
 /** The logs of a node or of one of its threads, over all its log directories. */
 export interface LogManager {
-  /** The configured id, else the one stored in the folders, else a new one. */
+  /** The configured id, else the one stored in the directories, else a new one. */
   readonly clusterId: string
   /** Ids of the log directories that could be opened. */
   readonly directoryIds: readonly Uuid[]
@@ -127,7 +127,7 @@ export interface LogManager {
   setDeletionJudge(judge: DeletionJudge): void
   /** Validates the schema ids of a valid batch, as an append to `topic` would. */
   checkSchemas(batch: Buffer, topic: string, rules: AppendRules): Promise<Refused | undefined>
-  /** Undefined when there is none or its folder is damaged. May be offline. */
+  /** Undefined when there is none or its directory is damaged. May be offline. */
   get(topic: string, partition: number): PartitionLog | undefined
   /** Why a partition that is on disk can't be used; undefined when it can, or isn't there. */
   faultOf(topic: string, partition: number): StorageError | undefined
@@ -140,7 +140,7 @@ export interface LogManager {
    * Opens a log, or creates an empty one: in the directory given to `move`, else in `directoryId`, else in the one with
    * the fewest partitions. Any log of the same name with another topic id goes first, as in `delete`.
    *
-   * Throws `StorageError` if no directory is online, the partition's directory is offline, its folder is damaged, it
+   * Throws `StorageError` if no directory is online, the partition's log directory is offline, its own directory is damaged, it
    * may be in a directory that could not be opened, or its directory's name is taken. Throws `OlderMetadataError`.
    */
   getOrCreate(spec: LogSpec): Promise<PartitionLog>

@@ -68,7 +68,7 @@ export interface LogManagerOptions {
   readonly metrics: Metrics
   /** The thread's budget. By default the logs have one of their own. */
   readonly heap?: HeapBudget
-  /** Folders, node id, cluster id, intervals; and the settings of topics, for partitions that are found, until `getOrCreate`. */
+  /** Directories, node id, cluster id, intervals; and the settings of topics, for partitions that are found, until `getOrCreate`. */
   readonly config: ParsedConfig
   /** Without it, a new metadata directory gets the configured or a random cluster id, and a random directory id. */
   readonly identity?: NewIdentity

@@ -1,6 +1,6 @@
 import { basename, join, sep } from 'node:path'
 import { assert, metadataTopic, type TopicPartition } from '../../foundation/base/index.ts'
-import { metadataLogFolder } from '../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../foundation/config/index.ts'
 import type { Files } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import { parseSegmentFileName } from './segments/partition-files.ts'
@@ -24,7 +24,7 @@ const logDirectoryFileName =
 const metadataLogFileName =
   /^(?:\d+\.(?:ldb|sst|log(?:\.kept)?|dbtmp)|MANIFEST-\d+|CURRENT|LOCK|LOG(?:\.old)?|quorum-state(?:\.tmp)?)$/
 /** See `integrity/cut-records.ts`. */
-export const cutRecordsFolder = 'cut-records'
+export const cutRecordsDirectory = 'cut-records'
 /** See `removal/stray-logs.ts`. */
 export const strayNoteFile = 'stray-note'
 /** Foreign entries that a warning names. */
@@ -109,7 +109,7 @@ export async function removeOwnDirectory({ platform: { files }, logger }: Remove
 
 /** Removes a directory in `cut-records/`, if it is empty. */
 export function removeEmptyCut(files: Files, path: string): Promise<void> {
-  assert(path.split(sep).includes(cutRecordsFolder), 'only a directory that Rookery makes is removed')
+  assert(path.split(sep).includes(cutRecordsDirectory), 'only a directory that Rookery makes is removed')
   return files.removeDirectory(path)
 }
 
@@ -121,12 +121,12 @@ export function renameOwn(files: Files, from: string, to: string): Promise<void>
 
 /** Moves the metadata log of `directory` into `target`. Only an operator's discard removes it. */
 export function moveMetadataLog(files: Files, directory: string, target: string): Promise<void> {
-  return files.rename(join(directory, metadataLogFolder), join(target, metadataLogFolder))
+  return files.rename(join(directory, metadataLogDirectory), join(target, metadataLogDirectory))
 }
 
 /** Removes the files of LevelDB and of Raft from a metadata log in `cut-records/`, and then its directories if they are empty. */
 export async function removeSetAsideMetadataLog({ platform: { files }, logger }: Remover, path: string): Promise<void> {
-  assert(path.split(sep).at(-3) === cutRecordsFolder, 'only a metadata log that was set aside is removed')
+  assert(path.split(sep).at(-3) === cutRecordsDirectory, 'only a metadata log that was set aside is removed')
   for (const directory of [join(path, 'log'), path]) {
     if ((await files.kindOf(directory)) !== 'directory') continue
     const foreign: string[] = []

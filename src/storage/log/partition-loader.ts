@@ -48,9 +48,9 @@ import {
   tieringMarkerFile,
 } from './tiering/tiering-marker.ts'
 
-/** The contents of a partition's folder after loading and recovery. */
+/** The contents of a partition's directory after loading and recovery. */
 export interface LoadedLog {
-  /** Empty: the folder has no segment yet. In offset order, the last takes appends and has its indexes in memory. */
+  /** Empty: the directory has no segment yet. In offset order, the last takes appends and has its indexes in memory. */
   readonly segments: Segment[]
   readonly logStartOffset: Offset
   readonly epochs: readonly EpochEntry[]
@@ -84,7 +84,7 @@ interface Inspection {
 }
 
 /**
- * Loads a partition's folder in three steps:
+ * Loads a partition's directory in three steps:
  *
  * 1. `finishInterrupted` completes a compaction that a crash has interrupted, and removes temporary files.
  * 2. `inspect` only reads and judges; `integrity/verdicts.ts` has the rules. After a crash it checks every CRC from the recovery

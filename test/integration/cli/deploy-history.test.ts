@@ -1,7 +1,7 @@
 import { appendFile, chmod, mkdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { hasMissed, notingDeploy, parseNote, readHistory } from '../../../src/cli/deploy/folder-history.ts'
+import { hasMissed, notingDeploy, parseNote, readHistory } from '../../../src/cli/deploy/directory-history.ts'
 import { definitionsOf } from '../../../src/cli/deploy/host-script.ts'
 import type { Hosts } from '../../../src/cli/deploy/hosts.ts'
 import type { DeployNote } from '../../../src/cli/deploy/model.ts'

@@ -2,7 +2,7 @@ import { appendFile, cp, mkdir, open, readdir, readFile, rm, stat, truncate, wri
 import { join } from 'node:path'
 import { afterAll, assert, beforeAll, describe, expect, test } from 'vitest'
 import { Findings } from '../../../src/cli/log-files/findings.ts'
-import { openLogPath } from '../../../src/cli/log-files/folder.ts'
+import { openLogPath } from '../../../src/cli/log-files/partition-directory.ts'
 import { readCheckpoints, verifyPartition } from '../../../src/cli/log-files/verify.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'

@@ -3,7 +3,7 @@ import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../src/client.ts'
-import { metadataLogFolder } from '../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../src/foundation/config/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
@@ -83,7 +83,7 @@ test('a single node of 0.9 loses no record if this release is the first to start
   const released = await releasedCheckout('0.9')
   await using folder = await temporaryFolder()
   await using copy = await temporaryFolder()
-  const metadata = join(folder.path, metadataLogFolder)
+  const metadata = join(folder.path, metadataLogDirectory)
   const send = async (value: string, checkout?: string) => {
     await using node = await BrokerProcess.start({ folder: folder.path, checkout })
     const client = await connect({ bootstrapServers: node.bootstrapServers })

@@ -220,7 +220,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
   [
     'a truncation',
     /\.\s*truncate(?:Sync)?\s*\(/,
-    /^src\/(?:foundation\/platform\/|storage\/log\/(?:segments\/|journal\/|integrity\/(?:torn-tail|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
+    /^src\/(?:foundation\/platform\/|storage\/log\/(?:segments\/|journal\/|integrity\/(?:torn-tail|cut-records)|directory\/moving\/directory-copy|cleaning\/cleaned-segment))/,
   ],
   [
     'a destructive call of node:fs',

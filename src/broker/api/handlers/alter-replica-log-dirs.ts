@@ -10,9 +10,9 @@ import { perTurn } from '../limits/in-turns.ts'
  *   2  flexible
  *
  * Starts background moves of this broker's replicas. DescribeLogDirs shows their progress. Naming a replica's current
- * folder cancels its move. A replica that is not here yet gets REPLICA_NOT_AVAILABLE and is later created in the folder;
- * Kafka's tool retries until then. The folder is also kept for a partition that does not exist yet, which gets
- * UNKNOWN_TOPIC_OR_PARTITION. If a partition is named twice, the last folder wins, as in Kafka.
+ * directory cancels its move. A replica that is not here yet gets REPLICA_NOT_AVAILABLE and is later created in the directory;
+ * Kafka's tool retries until then. The directory is also kept for a partition that does not exist yet, which gets
+ * UNKNOWN_TOPIC_OR_PARTITION. If a partition is named twice, the last directory wins, as in Kafka.
  */
 export const alterReplicaLogDirs = defineApi({
   api: apis.AlterReplicaLogDirs,
@@ -45,7 +45,7 @@ export const alterReplicaLogDirs = defineApi({
 interface AskedPartition {
   readonly topic: string
   readonly partition: number
-  /** The target folder. */
+  /** The target directory. */
   readonly path: string
 }
 

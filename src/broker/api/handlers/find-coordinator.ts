@@ -178,7 +178,7 @@ async function isReady(topic: string, key: string, leader: BrokerId, context: Re
   return described.ok || !notYetThere.has(described.reason)
 }
 
-/** No leader is elected during an outage, and no coordinator loads from a folder that is offline. */
+/** No leader is elected during an outage, and no coordinator loads from a directory that is offline. */
 function isHopeless({ services }: RequestContext): boolean {
   return (
     services.coordination.outage !== undefined ||

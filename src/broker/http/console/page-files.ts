@@ -16,7 +16,7 @@ const files = new Map([
 
 const ownPath = fileURLToPath(import.meta.url)
 const isCheckout = ownPath.endsWith('.ts')
-const folder = join(dirname(ownPath), isCheckout ? 'page' : '../console')
+const directory = join(dirname(ownPath), isCheckout ? 'page' : '../console')
 
 /** The script of a checkout, which has no build step. */
 let bundled: Promise<string> | undefined
@@ -32,7 +32,7 @@ export async function pageFile({ method, path, headers }: RouteRequest): Promise
   // Every file waits for the script, so that a failed build shows its message instead of an empty page.
   if (isCheckout) bundled ??= bundle()
   const script = await bundled
-  const body = file.name === 'main.js' && script !== undefined ? script : await readFile(join(folder, file.name))
+  const body = file.name === 'main.js' && script !== undefined ? script : await readFile(join(directory, file.name))
   const reply = { status: 200, contentType: `${file.type}; charset=utf-8`, body }
   if (!headers['accept-encoding']?.includes('gzip')) return reply
   return { ...reply, body: await promisify(gzip)(body), headers: { 'content-encoding': 'gzip' } }

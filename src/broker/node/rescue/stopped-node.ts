@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { StoredCopy } from '../../../control-plane/coordination/index.ts'
 import { UsageError, type Uuid } from '../../../foundation/base/index.ts'
-import { metadataLogFolder } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../foundation/config/index.ts'
 import { adviseStoppingNode } from '../../../foundation/platform/index.ts'
 import { isDamage, listCutCopies, metaPropertiesFile, readMetaProperties } from '../../../storage/log/index.ts'
 import type { NodeOptions } from '../running-node.ts'
@@ -31,7 +31,7 @@ export async function withStoppedNode<T>(
 ): Promise<T> {
   const { files } = platform
   const directory = resolve(config.metadataLogDir)
-  const logPath = join(directory, metadataLogFolder)
+  const logPath = join(directory, metadataLogDirectory)
   const meta = await readMetaProperties(files, directory).catch((error: unknown) => {
     if (!isDamage(error, false)) throw error
     return undefined
@@ -78,12 +78,12 @@ export async function withStoppedNode<T>(
 }
 
 /** The log knows what the file had. Only the operator knows that the volume is this node's, so the file is not written here. */
-function lostIdentity({ image, voters }: StoredCopy, folder: string, nodeId: number, newId: Uuid): UsageError {
-  const fault = `${folder} has a metadata log but no ${metaPropertiesFile} that fits it`
+function lostIdentity({ image, voters }: StoredCopy, directory: string, nodeId: number, newId: Uuid): UsageError {
+  const fault = `${directory} has a metadata log but no ${metaPropertiesFile} that fits it`
   if (image.clusterId === '') return new UsageError(`${fault}, and the log is empty: rescue another node`)
   const directoryId = voters.find(({ id }) => id === nodeId)?.directoryId ?? newId
   return new UsageError(
-    `${fault}. That needs no rescue. If this is the volume of node ${nodeId}, write these lines to ${join(folder, metaPropertiesFile)}, and start the node:\n` +
+    `${fault}. That needs no rescue. If this is the volume of node ${nodeId}, write these lines to ${join(directory, metaPropertiesFile)}, and start the node:\n` +
       `version=1\ncluster.id=${image.clusterId}\nnode.id=${nodeId}\ndirectory.id=${directoryId}`,
   )
 }

@@ -3,7 +3,7 @@ import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 
-/** A node and the folder of its metadata log, which together have a vote. */
+/** A node and the directory of its metadata log, which together have a vote. */
 export interface QuorumVoter {
   readonly id: number
   readonly directoryId: Uuid

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { isUuid, type Uuid } from '../../../foundation/base/index.ts'
-import { metadataLogFolder, type ParsedConfig } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory, type ParsedConfig } from '../../../foundation/config/index.ts'
 import { type Files, replaceFile } from '../../../foundation/platform/index.ts'
 import { type ClusterData, findClusterData, hasMetadataLog, readMetaProperties } from '../../../storage/log/index.ts'
 import { RaftStorageError } from '../../raft/index.ts'
@@ -39,7 +39,7 @@ export class MetadataDirectory {
 
   constructor(files: Files, config: DirectoryConfig) {
     this.path = resolve(config.metadataLogDir)
-    this.logPath = join(this.path, metadataLogFolder)
+    this.logPath = join(this.path, metadataLogDirectory)
     this.mark = NodeMark.of(files, config)
     this.#files = files
     this.#config = config
@@ -63,7 +63,7 @@ export class MetadataDirectory {
     for (const other of others) {
       if (!(await hasMetadataLog(files, other))) continue
       if (isInPlaceNeeded) throw logIsElsewhere(path, other)
-      data ??= join(other, metadataLogFolder)
+      data ??= join(other, metadataLogDirectory)
     }
     if (this.mark !== undefined && (await this.mark.formerClusterId()) !== undefined) data ??= this.mark.path
     const formingId = forming !== undefined && isUuid(forming) ? forming : undefined
@@ -113,7 +113,7 @@ export class MetadataDirectory {
 function logIsElsewhere(directory: string, other: string): RaftStorageError {
   return new RaftStorageError(
     `Directory ${directory} has no metadata log, but ${other} has one. Set metadata.log.dir=${other}. To use ${directory} ` +
-      `instead, follow the runbook "Move the metadata log". If the log in ${other} is out of date, move its ${metadataLogFolder} away`,
+      `instead, follow the runbook "Move the metadata log". If the log in ${other} is out of date, move its ${metadataLogDirectory} away`,
   )
 }
 

@@ -1,6 +1,6 @@
 import type { BrokerId, Uuid } from '../../../foundation/base/index.ts'
 import type { MetricValues } from '../../../foundation/telemetry/index.ts'
-import type { ControlConfig, NodeFolders } from '../control-plane.ts'
+import type { ControlConfig, NodeDirectories } from '../control-plane.ts'
 import type { ControllerRequestKind } from '../controller-channel.ts'
 import type { VoterReach } from '../coordination.ts'
 import type { QuorumState } from '../metadata-quorum.ts'
@@ -18,7 +18,7 @@ export interface ControlInput {
 /** Calls from a node to its control plane; each call is answered once, in any order. */
 export interface ControlCalls {
   identify(): Promise<StartingIdentity | undefined>
-  open(folders: NodeFolders): Promise<void>
+  open(directories: NodeDirectories): Promise<void>
   start(): Promise<void>
   ask(request: SentRequest): Promise<unknown>
   waitForRoom(): Promise<void>

@@ -78,8 +78,8 @@ class ControlHost {
     const plane = this.#plane
     return {
       identify: () => plane.identify(),
-      open: async (folders) => {
-        const quorum = await plane.open(folders)
+      open: async (directories) => {
+        const quorum = await plane.open(directories)
         quorum.listen({
           onStep: () => undefined, // the node replays the entries itself
           onChange: () => this.#tellState(),

@@ -3,7 +3,7 @@ import { type Thread, ThreadChannel, type Threads } from '../../../foundation/pl
 import type { Logger, MetricValues } from '../../../foundation/telemetry/index.ts'
 import type { ControllerResponse } from '../../controller/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
-import type { ControlConfig, ControlPlane, NodeFolders } from '../control-plane.ts'
+import type { ControlConfig, ControlPlane, NodeDirectories } from '../control-plane.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import type { VoterReach } from '../coordination.ts'
 import { CoordinationError } from '../coordination-error.ts'
@@ -50,12 +50,12 @@ export class ControlThread implements ControlPlane {
     return this.#control.call('identify')
   }
 
-  async open(folders: NodeFolders): Promise<MetadataQuorum> {
+  async open(directories: NodeDirectories): Promise<MetadataQuorum> {
     assert(this.#quorum === undefined, 'a control plane opens one quorum')
-    const quorum = new ThreadQuorum(this.#control, folders.clusterId)
+    const quorum = new ThreadQuorum(this.#control, directories.clusterId)
     this.#quorum = quorum
     this.#channel.serve(quorum.calls) // its state may come before the result
-    await this.#control.call('open', folders)
+    await this.#control.call('open', directories)
     return quorum
   }
 

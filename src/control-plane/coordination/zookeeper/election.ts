@@ -132,7 +132,7 @@ export class Election {
     const [, znode] = await Promise.all([session.exists(path, this.#check), session.getData(path)])
     if (znode?.stat.ephemeralOwner !== session.id) {
       const holder = znode && parseBroker(path, znode)
-      // This process holds that folder's lock and those ports, so the znode is a leftover (KAFKA-7165).
+      // This process holds that directory's lock and those ports, so the znode is a leftover (KAFKA-7165).
       const isLeftover =
         holder?.rookery?.directoryId === directoryId && holder.endpoints.join() === endpointTexts(registration).join()
       if (holder !== undefined && !isLeftover) {

@@ -20,7 +20,7 @@ const bytesToOpen = 4 << 20
 export type ScheduleSync = (work: () => Promise<void>) => Promise<void>
 
 /**
- * On disk: Level in `<directory>/log`, a second record of what was durable in `<directory>/quorum-state`. Makes the folder (not its
+ * On disk: Level in `<directory>/log`, a second record of what was durable in `<directory>/quorum-state`. Makes the directory (not its
  * parent) when it is missing.
  */
 export async function openDurableStorage(
@@ -28,7 +28,7 @@ export async function openDurableStorage(
     readonly files: Files
     readonly directory: string
     readonly scheduleSync: ScheduleSync
-    /** Opens the store in a folder; Level when left out. A simulation has one of its own. */
+    /** Opens the store in a directory; Level when left out. A simulation has one of its own. */
     readonly openStore?: (directory: string, files: Files) => Promise<KeyValueStore>
   },
 ): Promise<RaftStorage> {

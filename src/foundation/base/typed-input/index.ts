@@ -5,7 +5,7 @@
  *   numbers.ts    whole numbers; duration.ts has durations
  *   acl-parts.ts  the user and the resource of an ACL
  *
- * Nothing here imports from another folder, so that the console's page can use it. A time without a zone is therefore read in
+ * Nothing here imports from another directory, so that the console's page can use it. A time without a zone is therefore read in
  * the zone of whoever typed it.
  */
 

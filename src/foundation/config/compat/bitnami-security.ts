@@ -12,7 +12,7 @@ interface Surroundings {
 /** The text of a setting, or the file that it was read from. */
 type Value = string | { readonly path: string; readonly text: string } | undefined
 
-const certificateFolders = ['/opt/bitnami/kafka/config/certs', '/bitnami/kafka/config/certs']
+const certificateDirectories = ['/opt/bitnami/kafka/config/certs', '/bitnami/kafka/config/certs']
 
 /** A JKS store is no text, and a PEM file may have any bytes around its blocks. The loader of stores judges both. */
 const anyBytes = /.+/gs
@@ -101,8 +101,8 @@ export function isBitnami(env: Environment): boolean {
 
 function storeSettings(settings: ReadonlyMap<string, Setting>, { env = {}, readFile }: Surroundings) {
   const find = (name: string) =>
-    certificateFolders.flatMap((folder) => {
-      const path = `${folder}/${name}`
+    certificateDirectories.flatMap((directory) => {
+      const path = `${directory}/${name}`
       try {
         return readFile === undefined ? [] : { path, text: readFile(path, anyBytes) }
       } catch {

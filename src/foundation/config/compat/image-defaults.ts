@@ -1,14 +1,14 @@
 import { elementsOf, type Findings, protocolsOf, type Setting } from '../setting.ts'
 
-/** Set only by the container image: its default data folder. It also switches on the image's default listeners. */
+/** Set only by the container image: its default data directory. It also switches on the image's default listeners. */
 export const imageVariable = 'ROOKERY_IMAGE_LOG_DIRS'
 
 const sampleDirectory = /^\/tmp\/(kafka|kraft-(combined|broker|controller))-logs\/?$/
 const isSame = (path: string, other: string) => path.replace(/\/+$/, '') === other
 
 /**
- * Adds the image's data folder and listeners to `settings`. They rank below variables and overrides, but above a mounted
- * file: Kafka's sample files name a folder outside the volume.
+ * Adds the image's data directory and listeners to `settings`. They rank below variables and overrides, but above a mounted
+ * file: Kafka's sample files name a directory outside the volume.
  */
 export function applyImageDefaults(
   settings: Map<string, Setting>,

@@ -5,9 +5,9 @@ import { isBrokerEnvironment } from '../environment.ts'
 import type { Setting } from '../setting.ts'
 import type { ConfigInput } from '../sources.ts'
 
-const secretsFolder = '/etc/kafka/secrets'
+const secretsDirectory = '/etc/kafka/secrets'
 
-/** In the images of Apache and Confluent, each of these names a file in `secretsFolder`. */
+/** In the images of Apache and Confluent, each of these names a file in `secretsDirectory`. */
 const variables = {
   KAFKA_SSL_KEYSTORE_FILENAME: 'ssl.keystore.location',
   KAFKA_SSL_KEYSTORE_CREDENTIALS: 'ssl.keystore.password',
@@ -27,7 +27,7 @@ export function applyTlsImageVariables(
     const name = env[location]?.trim()
     const given = settings.get(key)
     if (!name || given?.source === 'override' || given?.location.startsWith('ROOKERY_')) continue
-    const path = posix.resolve(secretsFolder, name)
+    const path = posix.resolve(secretsDirectory, name)
     try {
       const value = location.endsWith('FILENAME') ? { text: path } : { text: readFile(path), parts: [{ path }] }
       settings.set(key, { key, ...value, source: 'environment', location })
@@ -36,7 +36,7 @@ export function applyTlsImageVariables(
       const reason = shortened(messageOf(error).replaceAll(path, 'the file'))
       problems.push({
         key,
-        message: `${location}: expected the name of a file in ${secretsFolder} that holds the password: ${reason}`,
+        message: `${location}: expected the name of a file in ${secretsDirectory} that holds the password: ${reason}`,
       })
     }
   }

@@ -36,7 +36,7 @@ export interface TokenRules {
   readonly clockSkewSeconds: number
 }
 
-/** The same shape as `SaslCredentials` of protocol/, which this folder may not import. */
+/** The same shape as `SaslCredentials` of protocol/, which this directory may not import. */
 export type Login =
   | { readonly mechanism: Exclude<SaslMechanism, 'OAUTHBEARER'>; readonly username: string; readonly password: string }
   | { readonly mechanism: 'OAUTHBEARER'; readonly token: () => Promise<string> }

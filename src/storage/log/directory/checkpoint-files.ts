@@ -116,7 +116,7 @@ export async function writeEpochs(files: Files, directory: string, entries: read
   await writeLines(files, directory, leaderEpochFile, lines)
 }
 
-/** Contents of `partition.metadata`: the id of the topic that owns the folder. */
+/** Contents of `partition.metadata`: the id of the topic that owns the directory. */
 export function partitionMetadataText(topicId: Uuid): Buffer {
   return Buffer.from(`version: 0\ntopic_id: ${topicId}\n`)
 }

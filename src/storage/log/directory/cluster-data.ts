@@ -1,10 +1,10 @@
 /** Looks into a node's directories before they are opened, to tell a new node from a member of a cluster. */
 import { join } from 'node:path'
 import type { Uuid } from '../../../foundation/base/index.ts'
-import { metadataLogFolder } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../foundation/config/index.ts'
 import { FileError, type Files } from '../../../foundation/platform/index.ts'
 import { StorageError } from '../errors.ts'
-import { cutRecordsFolder, parsePartitionName } from '../own-files.ts'
+import { cutRecordsDirectory, parsePartitionName } from '../own-files.ts'
 import { readPartitionMetadata } from './checkpoint-files.ts'
 import { contentsOf } from './foreign-entries.ts'
 import { readMetaProperties } from './meta-properties.ts'
@@ -29,7 +29,7 @@ export async function findClusterData(files: Files, directories: readonly string
 
 /** False also if the directory can't be read. */
 export async function hasMetadataLog(files: Files, directory: string): Promise<boolean> {
-  return ((await unlessUnreadable(files.list(join(directory, metadataLogFolder)))) ?? []).length > 0
+  return ((await unlessUnreadable(files.list(join(directory, metadataLogDirectory)))) ?? []).length > 0
 }
 
 /** The names of the topics that have a partition in the directories, by topic id. Skips what can't be read. */
@@ -61,9 +61,9 @@ async function* partitionsIn(files: Files, directory: string): AsyncGenerator<st
 async function firstDataIn(files: Files, directory: string): Promise<string | undefined> {
   for await (const name of partitionsIn(files, directory)) return join(directory, name)
   if ((await readMetaProperties(files, directory)) === undefined) return undefined
-  const cuts = join(directory, cutRecordsFolder)
+  const cuts = join(directory, cutRecordsDirectory)
   const damagedLog = (await files.list(cuts))?.find(({ name }) => name.endsWith('-metadata'))
-  return damagedLog && join(cuts, damagedLog.name, metadataLogFolder)
+  return damagedLog && join(cuts, damagedLog.name, metadataLogDirectory)
 }
 
 async function unlessUnreadable<T>(reading: Promise<T>): Promise<T | undefined> {

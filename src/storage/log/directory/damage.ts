@@ -34,7 +34,7 @@ import {
   soundEndOf,
   storageErrorOf,
 } from '../errors.ts'
-import { type BatchSource, type Patch, patchOfFolder, patchOfSegment } from '../integrity/patch.ts'
+import { type BatchSource, type Patch, patchOfDirectory, patchOfSegment } from '../integrity/patch.ts'
 import type { LocalLog } from '../local-log.ts'
 import type { LogManagerListener } from '../manager-types.ts'
 import { segmentFileName } from '../segments/partition-files.ts'
@@ -182,10 +182,10 @@ export class DamageResponse {
     const { environment } = this.#options
     const { error, offsets } = directory.replicas.fault(name)!
     const start = soundEndOf(error)
-    const folder = join(directory.path, name)
-    const patch = start && (await patchOfFolder(environment, folder, start, offsets.recoveryPoint, sources))
+    const directoryPath = join(directory.path, name)
+    const patch = start && (await patchOfDirectory(environment, directoryPath, start, offsets.recoveryPoint, sources))
     if (start === undefined || patch === undefined) return false
-    const path = join(folder, segmentFileName(start.segment, 'log'))
+    const path = join(directoryPath, segmentFileName(start.segment, 'log'))
     const file = await environment.platform.files.open(path, 'write')
     await file
       .write([patch.bytes], patch.position)

@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path'
 import type { Uuid } from '../../../foundation/base/index.ts'
-import { metadataLogFolder, type ParsedConfig } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory, type ParsedConfig } from '../../../foundation/config/index.ts'
 import {
   type DirectoryLock,
   FileError,
@@ -174,7 +174,7 @@ export class DirectoryClaims {
   }
 }
 
-/** The other mode's metadata would not name this folder's partitions, and they would be deleted as strays. */
+/** The other mode's metadata would not name this directory's partitions, and they would be deleted as strays. */
 function checkCoordination(path: string, { coordination = 'raft' }: MetaProperties, configured: string): void {
   if (coordination === configured) return
   const message =
@@ -183,7 +183,7 @@ function checkCoordination(path: string, { coordination = 'raft' }: MetaProperti
   throw new ForeignFormatError(message, path)
 }
 
-/** Evidence that the folder is Apache Kafka's. One that `kafka-storage format` only prepared has no data, and can be used. */
+/** Evidence that the directory is Apache Kafka's. One that `kafka-storage format` only prepared has no data, and can be used. */
 async function signOfKafka(files: Files, path: string, meta: string | undefined): Promise<string | undefined> {
   if (meta !== undefined) {
     if (/^broker\.id=/m.test(meta)) return 'its meta.properties is that of a broker with ZooKeeper'
@@ -191,7 +191,7 @@ async function signOfKafka(files: Files, path: string, meta: string | undefined)
     if (!/^#\w/m.test(meta)) return undefined
     if (/^version=1\b/m.test(meta) && !/^directory\.id/m.test(meta)) return 'its meta.properties has no directory.id'
   }
-  const metadataLog = await PartitionFiles.list(files, join(path, metadataLogFolder))
+  const metadataLog = await PartitionFiles.list(files, join(path, metadataLogDirectory))
   if (metadataLog.segments.length > 0) return 'it has a KRaft metadata log'
   for (const { name, kind, isLink } of (await files.list(path)) ?? []) {
     if (kind !== 'directory' || isLink === true || !/-\d+$/.test(name)) continue
@@ -203,7 +203,7 @@ async function signOfKafka(files: Files, path: string, meta: string | undefined)
   return undefined
 }
 
-/** Creates a folder. The names that lead to it must outlive a power loss as well as its contents. */
+/** Creates a directory. The names that lead to it must outlive a power loss as well as its contents. */
 async function makeDurably(files: Files, path: string): Promise<void> {
   const parents = new Set([dirname(path)])
   for (let at = path; at !== dirname(at); at = dirname(at)) {

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { metadataLogFolder } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../foundation/config/index.ts'
 import { type DirectoryEntry, FileError, type Files } from '../../../foundation/platform/index.ts'
 import { StorageError } from '../errors.ts'
 import { type LogShare, ownsEntry } from '../log-share.ts'
 import {
-  cutRecordsFolder,
+  cutRecordsDirectory,
   isDeletedName,
   isLogDirectoryFile,
   isPartitionFile,
@@ -30,7 +30,7 @@ interface OwnDirectories {
 }
 
 /** Expected entries that hold no partition. A file system keeps `lost+found` at its root. */
-const otherDirectories = [metadataLogFolder, cutRecordsFolder, 'lost+found']
+const otherDirectories = [metadataLogDirectory, cutRecordsDirectory, 'lost+found']
 
 /**
  * Lists a thread's part of a log directory, and warns once of all foreign entries. `isKnown` is true for a partition

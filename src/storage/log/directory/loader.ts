@@ -14,7 +14,7 @@ import { parsePartitionName } from '../own-files.ts'
 import { type LoadedLog, loadPartition } from '../partition-loader.ts'
 import { countingDown } from '../probe.ts'
 import { ProducerState } from '../producers/producer-state.ts'
-import type { FolderRemover } from '../removal/folder-remover.ts'
+import type { DirectoryRemover } from '../removal/directory-remover.ts'
 import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
 import {
   logStartFile,
@@ -26,7 +26,7 @@ import { findOwnDirectories } from './foreign-entries.ts'
 import { type CheckpointedOffsets, type KnownOffsets, knownOffsetsOf } from './known-offsets.ts'
 import type { CutTransaction, DoubtReason, ReplicaMarks } from './replica-marks.ts'
 import type { OpenReplica, Replicas } from './replicas.ts'
-import type { StrayFolders } from './stray-folders.ts'
+import type { StrayDirectories } from './stray-directories.ts'
 
 /** Partitions that are loaded or closed at a time: as many as keep the thread pool busy. */
 export const maxConcurrentLogs = 8
@@ -44,14 +44,14 @@ interface LoadHint extends KnownOffsets {
   readonly acceptsRemoval?: boolean
 }
 
-/** `topicId` is the one in the partition's folder; undefined if it can't be read. */
+/** `topicId` is the one in the partition's directory; undefined if it can't be read. */
 type HintFor = (name: string, topicId: Uuid | undefined) => LoadHint
 
 interface LoadingDirectory extends LogHost {
   readonly journal: Journal
   readonly marks: ReplicaMarks
-  readonly remover: FolderRemover
-  readonly strays: StrayFolders
+  readonly remover: DirectoryRemover
+  readonly strays: StrayDirectories
   readonly isIntact: boolean
   markInDoubt(): Promise<void>
 }
@@ -65,7 +65,7 @@ interface LoaderOptions {
   readonly defaultConfig: TopicConfig
 }
 
-/** Turns the partitions' folders of a directory into open or faulty replicas. Damage fails one replica; an I/O error throws. */
+/** Turns the partitions' directories in a log directory into open or faulty replicas. Damage fails one replica; an I/O error throws. */
 export class Loader {
   readonly #options: LoaderOptions
   #isLoading = false
@@ -89,7 +89,7 @@ export class Loader {
     const checkpointed = [...recoveryPoints, ...highWatermarks].flatMap(([name, { offset }]) =>
       offset > 0 ? name : [],
     )
-    // The checkpoints may have been removed together with the folder.
+    // The checkpoints may have been removed together with the directory.
     const { marks } = directory
     const marked = highWatermarks.size > 0 ? [] : marks.names().filter((name) => marks.get(name).topicId !== undefined)
     const hadRecords = [...checkpointed, ...marked].filter((name) => ownsEntry(environment.share, name))
@@ -189,7 +189,7 @@ export class Loader {
     } finally {
       this.#isLoading = false
     }
-    // A killed process may have made folders that it had not synced yet.
+    // A killed process may have made directories that it had not synced yet.
     if (!isClean) await environment.platform.files.syncDirectory(path)
   }
 
@@ -197,7 +197,7 @@ export class Loader {
     const { environment, logger, directory, replicas } = this.#options
     try {
       await this.#load(name, isClean, hintFor)
-      // The folder was half made, and is gone.
+      // The directory was half made, and is gone.
       if (replicas.fault(name) !== undefined) replicas.remove(name)
     } catch (error) {
       if (!(error instanceof StorageError) || error.cause !== undefined) throw storageErrorOf(error, directory.path)
@@ -256,7 +256,7 @@ export class Loader {
       if (hasLog && (isClean || hint.recoveryPoint > 0 || hint.hasLostMarks === true || wasRefused)) {
         throw new StorageError(`Directory ${directory} has a log but no partition.metadata with a topic id`, directory)
       }
-      // No sync is known to have covered the folder.
+      // No sync is known to have covered the directory.
       await doubt('files-missing', 0)
       return await host.remover.keepUnidentified(name)
     }
@@ -286,7 +286,7 @@ export class Loader {
     })
   }
 
-  /** Topic id of a faulty replica, if its folder still has one. */
+  /** Topic id of a faulty replica, if its directory still has one. */
   async #topicIdOf(name: string): Promise<Uuid | undefined> {
     const { environment, directory } = this.#options
     try {

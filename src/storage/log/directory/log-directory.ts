@@ -32,7 +32,7 @@ import { replayJournal } from '../journal/replay.ts'
 import type { LocalLog } from '../local-log.ts'
 import { type DirectoryFiles, ownsEntry, ownsJournalFile } from '../log-share.ts'
 import { parsePartitionName } from '../own-files.ts'
-import { FolderRemover } from '../removal/folder-remover.ts'
+import { DirectoryRemover } from '../removal/directory-remover.ts'
 import { admit, type RemovalTarget, type ReplicaRemoval } from '../removal/removal.ts'
 import type { StrayReason } from '../removal/stray-logs.ts'
 import { PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
@@ -43,7 +43,7 @@ import { hintOf, Loader, maxConcurrentLogs } from './loader.ts'
 import { MoveNotes } from './moving/move-notes.ts'
 import { type Assignment, type CutTransaction, type Marks, ReplicaMarks } from './replica-marks.ts'
 import { type FaultyReplica, type OpenReplica, Replicas, type ReplicaView } from './replicas.ts'
-import { StrayFolders } from './stray-folders.ts'
+import { StrayDirectories } from './stray-directories.ts'
 
 /** Above this many logs, the syncs of their small files would take most of a shutdown. */
 const manyLogs = 200
@@ -76,8 +76,8 @@ export class LogDirectory implements LogHost {
   readonly marks: ReplicaMarks
   readonly notes: MoveNotes
   readonly syncNotes: SyncNotes
-  readonly remover: FolderRemover
-  readonly strays: StrayFolders
+  readonly remover: DirectoryRemover
+  readonly strays: StrayDirectories
   readonly onDamage: LogHost['onDamage']
   readonly #environment: LogEnvironment
   readonly #logger: Logger
@@ -95,7 +95,7 @@ export class LogDirectory implements LogHost {
   #isSavingState = false
   /** The deletions that are changing files. They never reject. */
   readonly #deletions = new Set<Promise<unknown>>()
-  /** Partitions whose deletion has failed, so their folders may still be there. `reopen` removes those. */
+  /** Partitions whose deletion has failed, so their directories may still be there. `reopen` removes those. */
   readonly #undeleted = new Set<string>()
   #needsRestart = false
   #cleanMarker: string | undefined
@@ -123,8 +123,8 @@ export class LogDirectory implements LogHost {
     this.checkpoints = new Checkpoints({ environment, path, files, replicas: this.#replicas, marks, syncNotes, guard })
     this.#journal = this.#newJournal()
     this.notes = new MoveNotes(files, (write) => this.#write(write, path, this.#isSavingState))
-    this.remover = new FolderRemover(environment, logger, this)
-    this.strays = new StrayFolders(environment, logger, path)
+    this.remover = new DirectoryRemover(environment, logger, this)
+    this.strays = new StrayDirectories(environment, logger, path)
     this.#loader = new Loader({ environment, logger, directory: this, replicas: this.#replicas, defaultConfig })
   }
 
@@ -261,8 +261,8 @@ export class LogDirectory implements LogHost {
     this.marks.noteSegmentCount(name, {})
     if (end !== undefined) this.marks.noteCutTransactions(name, await this.#transactionsAt(name, fault, end))
     await this.marks.save()
-    const hasFolder = (await this.#environment.platform.files.kindOf(join(this.path, name))) !== undefined
-    if (hasFolder && !(await this.remover.cutDamaged(name, fault.error))) return 'no-room'
+    const hasDirectory = (await this.#environment.platform.files.kindOf(join(this.path, name))) !== undefined
+    if (hasDirectory && !(await this.remover.cutDamaged(name, fault.error))) return 'no-room'
     if (end === undefined) this.#replicas.remove(name)
     else this.#replicas.fail(name, { ...fault, offsets })
     this.marks.endCheck(name)
@@ -274,7 +274,7 @@ export class LogDirectory implements LogHost {
   }
 
   /**
-   * Call before a repair. An operator may have removed the damaged segment or the whole folder since the damage was found. The
+   * Call before a repair. An operator may have removed the damaged segment or the whole directory since the damage was found. The
    * replica then has no sound end to patch or cut at, so all of it is copied again.
    */
   async checkDamagedFiles(name: string): Promise<void> {
@@ -289,9 +289,14 @@ export class LogDirectory implements LogHost {
 
   async #transactionsAt(name: string, { offsets }: FaultyReplica, found: SoundEnd): Promise<CutTransaction[]> {
     const { platform, buffers } = this.#environment
-    const folder = join(this.path, name)
+    const directory = join(this.path, name)
     const known = { ...offsets, logStartOffset: offsets.logStartToStore }
-    const log = await readInspectedLog(platform.files, folder, await PartitionFiles.list(platform.files, folder), known)
+    const log = await readInspectedLog(
+      platform.files,
+      directory,
+      await PartitionFiles.list(platform.files, directory),
+      known,
+    )
     return await transactionsAtCut({ log, buffers, found, isTorn: false }, this.#logger)
   }
 
@@ -383,7 +388,7 @@ export class LogDirectory implements LogHost {
     return false
   }
 
-  /** Deletes an open or faulty replica, unless `admit` refuses. Its folder is removed after `delayMs`. Durable when it resolves. */
+  /** Deletes an open or faulty replica, unless `admit` refuses. Its directory is removed after `delayMs`. Durable when it resolves. */
   async delete(name: string, removal: ReplicaRemoval, delayMs: number): Promise<boolean> {
     const replica = this.#replicas.get(name)
     if (replica === undefined) return true
@@ -403,10 +408,10 @@ export class LogDirectory implements LogHost {
     const { journal } = this
     const fence = log?.leaveJournal()
     await log?.abandon()
-    const folder = join(this.path, name)
+    const directory = join(this.path, name)
     const remove = async () => {
-      if (wasOnDisk) await this.remover.removeFolder(folder, name, delayMs)
-      else if (log?.hasFolder) await this.remover.removeAtOnce(name)
+      if (wasOnDisk) await this.remover.removeDirectory(directory, name, delayMs)
+      else if (log?.hasDirectory) await this.remover.removeAtOnce(name)
       // An offline directory removes its journal before it takes another append.
       if (this.isOnline && journal === this.#journal) await fence?.()
       if (hadMarks) await this.marks.save()
@@ -414,10 +419,10 @@ export class LogDirectory implements LogHost {
       this.#logger.info({ partition: name, sizeBytes: log?.sizeBytes, delayMs }, 'partition deleted')
       if (log === undefined || log.cleanedOffset >= 0) await this.checkpoints.cleanedOffsets.run()
     }
-    await this.#write(remove, folder, true)
+    await this.#write(remove, directory, true)
   }
 
-  /** Takes an open or faulty replica out of use, and keeps its folder under another name. Throws `StorageError`. */
+  /** Takes an open or faulty replica out of use, and keeps its directory under another name. Throws `StorageError`. */
   async setAside(name: string, reason: StrayReason): Promise<void> {
     const replica = this.#replicas.get(name)
     if (replica === undefined) return
@@ -525,7 +530,7 @@ export class LogDirectory implements LogHost {
 
   /** Opens every log anew, as after a crash at this moment. Throws if the disk fails again. */
   async reopen(): Promise<void> {
-    // The load must not find a folder that is about to be renamed.
+    // The load must not find a directory that is about to be renamed.
     while (this.#deletions.size > 0) await Promise.all(this.#deletions)
     if (!this.canReopen) throw this.#error
     const reopening = deferred<void>()
@@ -534,7 +539,7 @@ export class LogDirectory implements LogHost {
     let undo: (() => void) | undefined
     try {
       // Followers may have copied these batches, so the logs must not come back without them.
-      // The load notices a log whose folder was removed, and the other logs must not wait for that one.
+      // The load notices a log whose directory was removed, and the other logs must not wait for that one.
       await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind().catch(unlessRemoved))
       await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.keepProducers().catch(unlessRemoved))
       await this.#journal.close()

@@ -10,13 +10,13 @@ export const metaPropertiesFile = 'meta.properties'
 export interface MetaProperties {
   readonly clusterId: string
   readonly nodeId: number
-  /** Tells this folder from the others of the node. */
+  /** Tells this directory from the others of the node. */
   readonly directoryId: Uuid
   /** The setting `coordination`. Absent for 'raft'. */
   readonly coordination?: string | undefined
 }
 
-/** Undefined when the folder was never used. Throws `StorageError` when the file can't be understood. */
+/** Undefined when the directory was never used. Throws `StorageError` when the file can't be understood. */
 export async function readMetaProperties(files: Files, directory: string): Promise<MetaProperties | undefined> {
   const text = await readMetaText(files, directory)
   return text === undefined ? undefined : parseMetaProperties(text, directory)

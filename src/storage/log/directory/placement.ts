@@ -244,7 +244,7 @@ export class Placement {
 }
 
 /**
- * True if the directory's replica of this name may belong to the topic. A folder with an unknown topic id
+ * True if the directory's replica of this name may belong to the topic. A partition's directory with an unknown topic id
  * can't belong to a partition that came after the start, because the directory knows the ids of those.
  */
 function mayHave({ replicas }: LogDirectory, name: string, { topicId, isNew }: LogSpec): boolean {

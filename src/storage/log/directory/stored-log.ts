@@ -5,7 +5,7 @@ import type { Offset, TopicPartition, Uuid } from '../../../foundation/base/inde
 import type { Files } from '../../../foundation/platform/index.ts'
 import { isDamage } from '../errors.ts'
 import { type JournaledPartition, readJournal } from '../journal/replay.ts'
-import { cutRecordsFolder, parsePartitionName } from '../own-files.ts'
+import { cutRecordsDirectory, parsePartitionName } from '../own-files.ts'
 import { bytesBelow, type CutCopy, listCutCopies } from '../removal/cut-copies.ts'
 import { listStrayLogs, type StrayLog } from '../removal/stray-logs.ts'
 import { offsetEntryBytes } from '../segments/indexes.ts'
@@ -71,8 +71,8 @@ export async function openCutCopy(files: Files, copy: CutCopy): Promise<Readable
  */
 export async function openStoredLogs(files: Files, path: string): Promise<ReadableLog[]> {
   const parts = path.split(sep)
-  const depth = parts.length - parts.lastIndexOf(cutRecordsFolder)
-  const isInCuts = parts.includes(cutRecordsFolder) && depth <= 3
+  const depth = parts.length - parts.lastIndexOf(cutRecordsDirectory)
+  const isInCuts = parts.includes(cutRecordsDirectory) && depth <= 3
   const copies = await listCutCopies(files, isInCuts ? parts.slice(0, -depth).join(sep) || sep : path)
   const cuts: ReadableLog[] = []
   for (const copy of copies)

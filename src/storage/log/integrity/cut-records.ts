@@ -7,14 +7,14 @@
 import { basename, dirname, join } from 'node:path'
 import type { Offset } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
-import { metadataLogFolder } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../foundation/config/index.ts'
 import { type FileHandle, type Platform, replaceFile } from '../../../foundation/platform/index.ts'
 import { BatchView } from '../../../foundation/protocol/index.ts'
 import { partitionMetadataFile } from '../directory/checkpoint-files.ts'
 import { mayCopyGaps } from '../directory/replica-marks.ts'
 import type { LogEnvironment } from '../environment.ts'
 import {
-  cutRecordsFolder,
+  cutRecordsDirectory,
   isPartitionFile,
   moveMetadataLog,
   type Remover,
@@ -58,7 +58,7 @@ export async function makeCutDirectory(
   name = '',
 ): Promise<string> {
   const pathAt = (ms: number) =>
-    join(logDirectory, cutRecordsFolder, `${new Date(ms).toISOString().replace(/[-:.]/g, '')}-${cause}`, name)
+    join(logDirectory, cutRecordsDirectory, `${new Date(ms).toISOString().replace(/[-:.]/g, '')}-${cause}`, name)
   let ms = clock.now()
   while ((await files.kindOf(pathAt(ms))) !== undefined) ms++
   const path = pathAt(ms)
@@ -97,8 +97,8 @@ export async function keepMetadataLog(
     }
     await files.syncDirectory(to)
   }
-  const kept = await makeCutDirectory(environment, directory, cause, metadataLogFolder)
-  await copy(join(directory, metadataLogFolder), kept).catch((error: unknown) => abandon(environment, kept, error))
+  const kept = await makeCutDirectory(environment, directory, cause, metadataLogDirectory)
+  await copy(join(directory, metadataLogDirectory), kept).catch((error: unknown) => abandon(environment, kept, error))
   return kept
 }
 
@@ -230,7 +230,7 @@ export async function releaseDamaged(
   log: RepairedLog | 'deleted',
 ): Promise<void> {
   const { files } = environment.platform
-  const root = join(logDirectory, cutRecordsFolder)
+  const root = join(logDirectory, cutRecordsDirectory)
   for (const { name: cut, kind, isLink } of (await files.list(root)) ?? []) {
     if (kind !== 'directory' || isLink === true || !/^\d{8}T\d{9}Z-damaged$/.test(cut)) continue
     if ((await files.kindOf(join(root, cut, name))) === undefined) continue

@@ -21,7 +21,7 @@ import type { ReadBuffers } from '../segments/read-buffers.ts'
 import type { InspectedLog } from './evidence.ts'
 import { type OpenTransaction, openInSnapshot, readAbortedIndex, segmentsWithAborts } from './gap-markers.ts'
 import { nextBatchAfter } from './last-batch.ts'
-import { type PlannedSegment, planFolder, type SegmentBytes } from './planned-segments.ts'
+import { type PlannedSegment, planDirectory, type SegmentBytes } from './planned-segments.ts'
 import type { SoundEnd } from './segment-check.ts'
 
 /** Every marker has this size. */
@@ -81,7 +81,7 @@ type CutPoint = Pick<SoundEnd, 'segment' | 'position' | 'endOffset'>
 /** The known results, for a node's own cut. `log repair` has read the whole log anyway, and calls `resultsOf`. */
 export async function transactionsAtCut(cut: Omit<Cut, 'segments'>, logger: Logger): Promise<CutTransaction[]> {
   const { log, buffers, found, isTorn } = cut
-  const { segments: all } = await planFolder(log.files, buffers, log.directory, [])
+  const { segments: all } = await planDirectory(log.files, buffers, log.directory, [])
   const segments = all.filter(({ baseOffset }) => baseOffset >= found.segment)
   const [first] = segments
   // The usual tail after a power loss is one incomplete batch. It isn't worth a second pass over the segment.

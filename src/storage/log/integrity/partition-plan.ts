@@ -25,7 +25,7 @@ import {
 } from './evidence.ts'
 import { type GapMarker, planGapMarkers } from './gap-markers.ts'
 import { nextBatchAfter } from './last-batch.ts'
-import { type PlannedSegment, planFolder, type SegmentBytes, withoutStart } from './planned-segments.ts'
+import { type PlannedSegment, planDirectory, type SegmentBytes, withoutStart } from './planned-segments.ts'
 import { type CheckedSegment, checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
 import { judge } from './verdicts.ts'
 import { findOnlyWrongEpoch, type WrongEpoch } from './wrong-epochs.ts'
@@ -101,7 +101,7 @@ export async function planPartition(planned: PlannedDirectory, partition: string
     return hadRecords || marks.doubt === 'damaged' ? [{ ...withoutId, action: 'none' }] : []
   }
   const ranges = journaled.find((each) => each.name === partition && each.topicId === topicId)?.ranges ?? []
-  const { listed, segments, spoiledSwaps } = await planFolder(files, buffers, directory, ranges)
+  const { listed, segments, spoiledSwaps } = await planDirectory(files, buffers, directory, ranges)
   const log = await readInspectedLog(files, directory, listed, offsets)
   const repairs = syncedBelow(log) > 0 || marks.awaitsRepair ? planMissingSegments(partition, log, acceptsLoss) : []
   if (storedId === undefined) repairs.unshift({ ...withoutId, action: 'identify', topicId })

@@ -66,7 +66,7 @@ export async function patchOfSegment(
 }
 
 /** The patch for a log that a load has refused at `start`. Its records were synced up to `recoveryPoint`. */
-export async function patchOfFolder(
+export async function patchOfDirectory(
   environment: LogEnvironment,
   directory: string,
   start: SoundEnd,

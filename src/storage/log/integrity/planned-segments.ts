@@ -21,19 +21,19 @@ export interface PlannedSegment {
   use<T>(work: (file: SegmentBytes) => Promise<T>): Promise<T>
 }
 
-interface PlannedFolder {
+interface PlannedDirectory {
   readonly listed: PartitionFiles
   readonly segments: PlannedSegment[]
   /** Names of the damaged swap files whose old segments are still there. They count as removed. */
   readonly spoiledSwaps: readonly string[]
 }
 
-export async function planFolder(
+export async function planDirectory(
   files: Files,
   buffers: ReadBuffers,
   directory: string,
   journaled: JournaledPartition['ranges'],
-): Promise<PlannedFolder> {
+): Promise<PlannedDirectory> {
   const found = await PartitionFiles.list(files, directory)
   const names = new Set(found.names)
   const swapped = new Set<Offset>()

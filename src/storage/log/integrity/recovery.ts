@@ -126,7 +126,7 @@ async function makeDurable(environment: LogEnvironment, segment: Segment, { unsy
   if (segment.log.hasUnsyncedBytes || unsyncedFrom >= segment.sizeBytes) await segment.syncAll()
   if (unsyncedFrom >= segment.sizeBytes) return
   const { path } = segment.log
-  segment.useFolder(segment.directory, new BufferedFile(environment.handles, path))
+  segment.useDirectory(segment.directory, new BufferedFile(environment.handles, path))
   await environment.handles.whenClosedIn(segment.directory)
   const wasCopied = await rewrite(environment, path, (file) => contentOf(file, unsyncedFrom))
   // The page cache may have dropped the pages of a failed write since the inspection. The load then begins again.

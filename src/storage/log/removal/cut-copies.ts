@@ -2,10 +2,10 @@
 
 import { basename, dirname, join } from 'node:path'
 import { assert, metadataTopic, type TopicPartition } from '../../../foundation/base/index.ts'
-import { metadataLogFolder } from '../../../foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../foundation/config/index.ts'
 import type { Files } from '../../../foundation/platform/index.ts'
 import {
-  cutRecordsFolder,
+  cutRecordsDirectory,
   isLogDirectoryFile,
   parsePartitionName,
   type Remover,
@@ -27,15 +27,15 @@ const cutName = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z-([a-z-]+)$/
 
 /** Goes by the path alone. Undefined unless it is `cut-records/<time>-<cause>/<name>`, or the directory of a journal. */
 export function parseCutPath(path: string): (CutCopy & { readonly logDirectory: string }) | undefined {
-  const isJournal = basename(dirname(path)) === cutRecordsFolder
+  const isJournal = basename(dirname(path)) === cutRecordsDirectory
   const cut = isJournal ? path : dirname(path)
   const [, year, month, day, hour, minute, second, ms, cause] = cutName.exec(basename(cut)) ?? []
-  if (cause === undefined || basename(dirname(cut)) !== cutRecordsFolder) return undefined
+  if (cause === undefined || basename(dirname(cut)) !== cutRecordsDirectory) return undefined
   const timeMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}.${ms}Z`)
   const known = { path, timeMs: Number.isNaN(timeMs) ? -1 : timeMs, cause, logDirectory: dirname(dirname(cut)) }
   if (isJournal)
     return cause === 'journal' ? { ...known, kind: 'journal', topic: '__journal', partition: 0 } : undefined
-  if (basename(path) === metadataLogFolder)
+  if (basename(path) === metadataLogDirectory)
     return { ...known, kind: 'metadata-log', topic: metadataTopic, partition: 0 }
   const topicPartition = parsePartitionName(basename(path))
   return topicPartition && { ...known, ...topicPartition, kind: 'records' }
@@ -47,7 +47,7 @@ export async function listCutCopies(files: Files, logDirectory: string): Promise
     ((await files.list(path)) ?? []).flatMap(({ name, kind, isLink }) =>
       kind === 'directory' && isLink !== true ? join(path, name) : [],
     )
-  const root = join(logDirectory, cutRecordsFolder)
+  const root = join(logDirectory, cutRecordsDirectory)
   if ((await files.stat(root))?.kind !== 'directory') return []
   const found: CutCopy[] = []
   for (const cut of await directoriesIn(root)) {

@@ -1,6 +1,6 @@
 /**
  * Every way in which a record leaves a replica. A caller names its cause, and `admit` checks, counts and logs the removal.
- * `LogRemover` then changes an open log, `FolderRemover` a partition's directory, and `tiered/expiry.ts` the store.
+ * `LogRemover` then changes an open log, `DirectoryRemover` a partition's directory, and `tiered/expiry.ts` the store.
  * The exceptions are below the table.
  *
  * A record is deleted unasked only if it was seen elsewhere, retention or compaction has ended it, or it provably was never

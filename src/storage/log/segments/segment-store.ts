@@ -35,7 +35,7 @@ export class SegmentStore {
   /** The last of `#segments`. Appends don't touch the array. */
   #active: Segment | undefined
   #hasFiles: boolean
-  #hasFolder: boolean
+  #hasDirectory: boolean
   #sizeBytes = 0
   #rewrites = 0
   #rewriting: Promise<unknown> | undefined
@@ -75,14 +75,14 @@ export class SegmentStore {
     this.#onRewriteFailed = options.onRewriteFailed
     this.#segments = options.segments
     this.#hasFiles = options.segments.length > 0
-    this.#hasFolder = this.#hasFiles
+    this.#hasDirectory = this.#hasFiles
     this.#active = options.segments.at(-1)
     if (this.#active !== undefined) this.#active.log.onSyncWanted = this.#onSyncWanted
     this.#snapshotOffset = options.snapshotOffset
     for (const segment of options.segments) this.#sizeBytes += segment.sizeBytes
   }
 
-  /** The partition's folder. */
+  /** The partition's directory. */
   get directory(): string {
     return this.#directory
   }
@@ -98,14 +98,14 @@ export class SegmentStore {
     return active
   }
 
-  /** The folder and its files appear with the first append. */
+  /** The directory and its files appear with the first append. */
   get hasFiles(): boolean {
     return this.#hasFiles
   }
 
-  /** True if the folder exists, or its creation was attempted. */
-  get hasFolder(): boolean {
-    return this.#hasFolder
+  /** True if the directory exists, or its creation was attempted. */
+  get hasDirectory(): boolean {
+    return this.#hasDirectory
   }
 
   /** An append opens no file. */
@@ -117,7 +117,7 @@ export class SegmentStore {
     return this.#sizeBytes
   }
 
-  /** Counts truncations, compactions and changes of folder. A read that overlaps one is repeated. */
+  /** Counts truncations, compactions and changes of directory. A read that overlaps one is repeated. */
   get rewrites(): number {
     return this.#rewrites
   }
@@ -185,10 +185,10 @@ export class SegmentStore {
     this.#sizeBytes += sizeBytes
   }
 
-  /** Creates the folder, `partition.metadata` and the first segment. The next sync makes them durable. */
+  /** Creates the directory, `partition.metadata` and the first segment. The next sync makes them durable. */
   #createFiles(baseOffset: Offset): void {
     const { handles, platform } = this.#environment
-    this.#hasFolder = true
+    this.#hasDirectory = true
     platform.files.makeDirectorySync(this.directory)
     const segment = this.#createSegment(baseOffset)
     const metadata = handles.file(join(this.directory, partitionMetadataFile))
@@ -274,7 +274,7 @@ export class SegmentStore {
     }
     // Nothing else may name the new segment for some seconds, so its loss would leave a log that looks whole.
     if (rolled.length > 0 && this.#environment.isInCluster) active.createIndexFile()
-    // A new folder has two files, which are synced side by side: its first record waits for the disk often enough.
+    // A new directory has two files, which are synced side by side: its first record waits for the disk often enough.
     await Promise.all([active.log.sync(), ...newFiles.map((file) => file.sync())])
     for (const file of newFiles) file.discard()
     await Promise.all([
@@ -289,7 +289,7 @@ export class SegmentStore {
     await writeEpochs(this.#environment.platform.files, this.directory, epochs)
   }
 
-  /** Syncs the folder's entries. Storing the epochs includes that sync. */
+  /** Syncs the directory's entries. Storing the epochs includes that sync. */
   async #syncNames(changedNames: number, epochs: readonly EpochEntry[] | undefined): Promise<void> {
     const { files } = this.#environment.platform
     if (epochs !== undefined) await writeEpochs(files, this.directory, epochs)
@@ -498,13 +498,13 @@ export class SegmentStore {
     this.touchIndexes(cleaned)
   }
 
-  /** See `LocalLog.useFolder`. Reads in flight are done again. */
-  useFolder(host: LogHost, directory: string, logFiles: readonly BufferedFile[]): void {
+  /** See `LocalLog.useDirectory`. Reads in flight are done again. */
+  useDirectory(host: LogHost, directory: string, logFiles: readonly BufferedFile[]): void {
     this.#rewrites++
     this.#host = host
     this.#directory = directory
     for (const file of this.#newFiles.splice(0)) file.discard()
-    for (const [i, segment] of this.#segments.entries()) segment.useFolder(directory, logFiles[i]!)
+    for (const [i, segment] of this.#segments.entries()) segment.useDirectory(directory, logFiles[i]!)
   }
 
   /** No index is looked up any more. */

@@ -151,7 +151,7 @@ export class Segment {
     return segmentFileName(this.baseOffset, 'log')
   }
 
-  useFolder(directory: string, log: BufferedFile): void {
+  useDirectory(directory: string, log: BufferedFile): void {
     log.onSyncWanted = this.log.onSyncWanted
     this.log.discard()
     this.log = log

@@ -1,7 +1,7 @@
 /** The runbook for an older copy of the metadata, and the counters that logs, coordinators and clients remember. */
 import { expect, test } from 'vitest'
 import { type Cluster, createPartitions, createTopics, expectNoError } from '../../../../src/client/engine/index.ts'
-import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../src/foundation/config/index.ts'
 import { apis } from '../../../../src/foundation/protocol/index.ts'
 import { Site } from '../../simulator/cluster/site.ts'
 import { SimulatedZooKeeper } from '../../simulator/cluster/zookeeper.ts'
@@ -49,7 +49,7 @@ test.each([
     for (const server of servers) server.end(false)
     restoreZnodes?.()
     for (const [index, { host }] of isZk ? [] : servers.entries())
-      host.disk.restore(disks[index]!, `${logDirectory}/${metadataLogFolder}`)
+      host.disk.restore(disks[index]!, `${logDirectory}/${metadataLogDirectory}`)
     await start()
     await ask((cluster) => createPartitions(cluster, ['orders'], 2))
     await simulation.runFor(1000)

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { type Cluster, commitOffsets, RequestRefusedError } from '../../../../src/client/engine/index.ts'
 import type { Uuid } from '../../../../src/foundation/base/index.ts'
-import { metadataLogFolder, offsetsTopic } from '../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory, offsetsTopic } from '../../../../src/foundation/config/index.ts'
 import { ErrorCode } from '../../../../src/foundation/protocol/index.ts'
 import { TargetLog } from '../../../../src/operations/copy/index.ts'
 import { logsAtBrokers, planDiscard, planRefill, refill } from '../../../../src/operations/refill/index.ts'
@@ -16,7 +16,7 @@ test('a refill names the damaged offsets that an interrupted run has passed over
     const writer = await Writer.open(stage, ['plain'], { 'segment.ms': '3600000' })
     for (let count = 0; count < 5; count++) await writer.write('plain', { key: 0 })
     await stage.restartSource(async (disk) => {
-      disk.loseFile(`${logDirectory}/${metadataLogFolder}`)
+      disk.loseFile(`${logDirectory}/${metadataLogDirectory}`)
       const segment = `${logDirectory}/plain-0/${'0'.repeat(20)}.log`
       disk.flipBit(segment, Math.floor(disk.file('measure', segment, false).sizeBytes / 2))
       await formAnewAt(stage.source.servers[0]!)
@@ -42,7 +42,7 @@ test('a refill names the transactions whose marker may be among the damaged offs
     await writer.begin('payments', 'second', [0])
     await end(true)
     await stage.restartSource(async (disk) => {
-      disk.loseFile(`${logDirectory}/${metadataLogFolder}`)
+      disk.loseFile(`${logDirectory}/${metadataLogDirectory}`)
       const segment = `${logDirectory}/payments-0/${'0'.repeat(20)}.log`
       disk.flipBit(segment, disk.file('measure', segment, false).sizeBytes - 1)
       await formAnewAt(stage.source.servers[0]!)

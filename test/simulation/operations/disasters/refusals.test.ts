@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { connectOn } from '../../../../src/client/api/client.ts'
 import { createPartitions, createTopics, deleteTopics } from '../../../../src/client/engine/index.ts'
-import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../src/foundation/config/index.ts'
 import { restore, verifyBackup } from '../../../../src/operations/backup/index.ts'
 import { setTopicSettings } from '../../../../src/operations/copy/index.ts'
 import { copyBack, copyOnce, forceFinish, forcePromotion, promote } from '../../../../src/operations/mirror/index.ts'
@@ -237,7 +237,7 @@ describe('a refill or a discard', () => {
   async function setAside(stage: Stage) {
     await withRecords(stage)
     await stage.restartSource(async (disk) => {
-      disk.loseFile(`${logDirectory}/${metadataLogFolder}`)
+      disk.loseFile(`${logDirectory}/${metadataLogDirectory}`)
       await formAnewAt(stage.source.servers[0]!)
     })
     const target = await stage.connect(stage.observer)

@@ -1,6 +1,6 @@
 /** The tools that work on the source's own files: a refill after lost metadata, and a repair of damaged logs. */
 import { partitionName } from '../../../../src/foundation/base/index.ts'
-import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../src/foundation/config/index.ts'
 import { setTopicSettings } from '../../../../src/operations/copy/index.ts'
 import { logsAtBrokers, planRefill, refill } from '../../../../src/operations/refill/index.ts'
 import { executeRepair, planRepair } from '../../../../src/storage/log/index.ts'
@@ -20,7 +20,7 @@ export async function refillTopics(trial: Trial): Promise<void> {
   await writer.stop()
   const isDamaged = stage.chance(0.3)
   await stage.restartSource(async (disk) => {
-    disk.loseFile(`${logDirectory}/${metadataLogFolder}`)
+    disk.loseFile(`${logDirectory}/${metadataLogDirectory}`)
     if (isDamaged) flipRecordBit(trial, disk)
     await formAnewAt(stage.source.servers[0]!)
   })
@@ -67,7 +67,7 @@ export async function repairLogs(trial: Trial): Promise<void> {
   await stage.restartSource(async (disk) => {
     const names = disk
       .list(logDirectory)!
-      .flatMap(({ name }) => (/^[\w.]+-\d+$/.test(name) && name !== metadataLogFolder ? name : []))
+      .flatMap(({ name }) => (/^[\w.]+-\d+$/.test(name) && name !== metadataLogDirectory ? name : []))
     const checkpoint = `${logDirectory}/recovery-point-offset-checkpoint`
     if (stage.chance(0.4)) {
       stage.tell('the recovery points are damaged')

@@ -4,7 +4,7 @@ import { rescueQuorum } from '../../../../src/broker/node/rescue/index.ts'
 import { type Cluster, createPartitions, createTopics, deleteTopics } from '../../../../src/client/engine/index.ts'
 import { rescueNoteOf } from '../../../../src/control-plane/metadata/index.ts'
 import { RookeryError } from '../../../../src/foundation/base/index.ts'
-import { metadataLogFolder } from '../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../src/foundation/config/index.ts'
 import type { Platform } from '../../../../src/foundation/platform/index.ts'
 import { apis, coordinatorKeyTypes } from '../../../../src/foundation/protocol/index.ts'
 import { Backup, restore } from '../../../../src/operations/backup/index.ts'
@@ -22,7 +22,7 @@ import type { Procedure } from './guarantees.ts'
 import type { Cut } from './judge.ts'
 import type { Stage } from './stage.ts'
 
-const metadataLog = `${logDirectory}/${metadataLogFolder}`
+const metadataLog = `${logDirectory}/${metadataLogDirectory}`
 const ignore = () => undefined
 const never = Number.POSITIVE_INFINITY
 

@@ -14,7 +14,7 @@ export async function readZooKeeperGroup(
   options: Omit<ZooKeeperSessionOptions, 'onState'>,
   path: string,
 ): Promise<ZooKeeperGroup> {
-  // Every node loads this file through the folder's face, and most never need the client.
+  // Every node loads this file through the directory's face, and most never need the client.
   const { openZooKeeperSession } = await import('./zookeeper-client.ts')
   const session = await openZooKeeperSession({ ...options, onState: () => undefined })
   try {

@@ -1,5 +1,5 @@
 /**
- * A folder's lock has two parts. The lock itself is the kernel's, so it holds across containers and ends with its
+ * A directory's lock has two parts. The lock itself is the kernel's, so it holds across containers and ends with its
  * process. Node has no call for such a lock, but LevelDB takes one: `.rookery-lock/` is an empty database that is kept
  * open. It is never removed, because two processes could then lock different files of the same name.
  *
@@ -39,28 +39,28 @@ const levelFileName = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst
 const startedAtMs = Math.round(Number(process.hrtime.bigint()) / 1e6 - process.uptime() * 1000)
 const startToleranceMs = 1000
 
-/** Folders locked by this process, by real path. In the process, not in the platform: two platforms share the disk. */
+/** Directories locked by this process, by real path. In the process, not in the platform: two platforms share the disk. */
 const lockedHere = new Set<string>()
 
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
-  const folder = await attempt(path, () => realpath(path))
-  if (lockedHere.has(folder)) throw new DirectoryLockedError(path, process.pid, true)
-  lockedHere.add(folder)
+  const directory = await attempt(path, () => realpath(path))
+  if (lockedHere.has(directory)) throw new DirectoryLockedError(path, process.pid, true)
+  lockedHere.add(directory)
   let database: { close(): Promise<void> } | undefined
   let isNamed = false
   let endGuard: (() => void) | undefined
   const unlock = async () => {
     endGuard?.()
     await database?.close()
-    lockedHere.delete(folder)
+    lockedHere.delete(directory)
   }
   try {
     // First, because another thread's attempt on the database would drop the kernel's lock for the whole process.
     const holderPid = await directoryLockHolder(path)
     if (holderPid !== undefined) throw new DirectoryLockedError(path, holderPid, holderPid === process.pid)
     endGuard = await attempt(path, async () => guardPaths(path))
-    database = await lockInKernel(path, join(folder, databaseName))
-    isNamed = await attempt(path, () => writeHolder(folder))
+    database = await lockInKernel(path, join(directory, databaseName))
+    isNamed = await attempt(path, () => writeHolder(directory))
   } catch (error) {
     await unlock()
     throw error
@@ -72,7 +72,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
       () => true,
       () => false,
     )
-    if (isNamed && isInPlace) await retryingWhileBusy(() => rm(join(folder, lockName), { force: true }))
+    if (isNamed && isInPlace) await retryingWhileBusy(() => rm(join(directory, lockName), { force: true }))
   }
   return { check, release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
 }
@@ -97,7 +97,7 @@ async function lockInKernel(path: string, location: string) {
   }
 }
 
-/** The process that holds the lock of a folder at the moment; undefined when none does. */
+/** The process that holds the lock of a directory at the moment; undefined when none does. */
 export async function directoryLockHolder(path: string): Promise<number | undefined> {
   const holder = await attempt(path, () => readHolder(join(path, lockName)))
   if (typeof holder !== 'object' || !isAlive(holder)) return undefined
@@ -117,8 +117,8 @@ async function isStillHeld(path: string, holder: Holder): Promise<boolean> {
 }
 
 /** Returns false, and writes nothing, if `.lock` is another program's. */
-async function writeHolder(folder: string): Promise<boolean> {
-  if (await isForeign(join(folder, lockName))) return false
+async function writeHolder(directory: string): Promise<boolean> {
+  if (await isForeign(join(directory, lockName))) return false
   const token = Buffer.alloc(9)
   fillWithRandomBytes(token)
   const { pid } = process
@@ -129,12 +129,12 @@ async function writeHolder(folder: string): Promise<boolean> {
     bootId: bootId(),
     token: token.toString('hex'),
   }
-  const draft = join(folder, `${lockName}.${holder.token}`)
+  const draft = join(directory, `${lockName}.${holder.token}`)
   try {
     await writeFile(draft, JSON.stringify(holder))
-    await retryingWhileBusy(() => rename(draft, join(folder, lockName)))
+    await retryingWhileBusy(() => rename(draft, join(directory, lockName)))
   } finally {
-    await removeFiles(folder, async (name) => draftName.test(name) && !(await isForeign(join(folder, name))))
+    await removeFiles(directory, async (name) => draftName.test(name) && !(await isForeign(join(directory, name))))
   }
   return true
 }
@@ -148,9 +148,9 @@ async function isForeign(path: string): Promise<boolean> {
   return !'{"pid":'.startsWith(text.slice(0, 7))
 }
 
-async function removeFiles(folder: string, isOwn: (name: string) => boolean | Promise<boolean>): Promise<void> {
-  for (const name of await readdir(folder))
-    if (await isOwn(name)) await retryingWhileBusy(() => rm(join(folder, name), { force: true }))
+async function removeFiles(directory: string, isOwn: (name: string) => boolean | Promise<boolean>): Promise<void> {
+  for (const name of await readdir(directory))
+    if (await isOwn(name)) await retryingWhileBusy(() => rm(join(directory, name), { force: true }))
 }
 
 async function readHolder(path: string): Promise<Holder | 'missing' | 'unreadable'> {
@@ -219,10 +219,10 @@ function bootId(): string {
   }
 }
 
-async function attempt<T>(folder: string, body: () => Promise<T>): Promise<T> {
+async function attempt<T>(directory: string, body: () => Promise<T>): Promise<T> {
   try {
     return await body()
   } catch (error) {
-    throw new FileError('lock', folder, systemCodeOf(error), { cause: error })
+    throw new FileError('lock', directory, systemCodeOf(error), { cause: error })
   }
 }

@@ -160,7 +160,7 @@ export class RealFiles implements Files {
     }
     const found = await this.stat(present)
     if (found?.kind === 'file') throw new FileError('make directory', path, missing.length === 0 ? 'EEXIST' : 'ENOTDIR')
-    for (const folder of missing.reverse()) await this.#makeOne(folder, path)
+    for (const directory of missing.reverse()) await this.#makeOne(directory, path)
   }
 
   makeDirectorySync(path: string): void {
@@ -172,12 +172,12 @@ export class RealFiles implements Files {
     }
   }
 
-  async #makeOne(folder: string, path: string): Promise<void> {
+  async #makeOne(directory: string, path: string): Promise<void> {
     try {
-      await guardedCall('make directory', path, (done) => fs.mkdir(folder, directoryMode, done))
+      await guardedCall('make directory', path, (done) => fs.mkdir(directory, directoryMode, done))
     } catch (error) {
       const isThere = error instanceof FileError && error.systemCode === 'EEXIST'
-      if (!isThere || (await this.stat(folder))?.kind !== 'directory') throw error
+      if (!isThere || (await this.stat(directory))?.kind !== 'directory') throw error
     }
   }
 
@@ -217,7 +217,7 @@ export class RealFiles implements Files {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    if (process.platform === 'win32') return // a folder can't be opened there, and its names are durable by themselves
+    if (process.platform === 'win32') return // a directory can't be opened there, and its names are durable by themselves
     const fd = await openSoon('sync', checked(path), O_RDONLY)
     try {
       await call('sync', path, (done) => fs.fsync(fd, done))

@@ -8,7 +8,7 @@ import type { Mutex } from '../../mutex.ts'
 import { removeOwnDirectory, renameOwn, renameOwnDirectorySync } from '../../own-files.ts'
 import { BufferedFile } from '../../segments/buffered-file.ts'
 import type { LogDirectory } from '../log-directory.ts'
-import type { CopyPace, FolderCopy } from './folder-copy.ts'
+import type { CopyPace, DirectoryCopy } from './directory-copy.ts'
 
 /** The switch begins when no more than this is left to copy. */
 const maxSwitchBytes = 8 * 1024 * 1024
@@ -19,7 +19,7 @@ export interface LogMove {
   readonly log: LocalLog
   readonly source: LogDirectory
   readonly target: LogDirectory
-  readonly copy: FolderCopy
+  readonly copy: DirectoryCopy
   readonly copyId: string
   readonly pace: CleanerPace
   /** Shared by all moves: one copies at a time. */
@@ -28,7 +28,7 @@ export interface LogMove {
   readonly signal: AbortSignal
 }
 
-/** Copies the log's folder in passes until little is left, then switches. If it throws, the log is still in the source. */
+/** Copies the log's directory in passes until little is left, then switches. If it throws, the log is still in the source. */
 export async function moveLog(move: LogMove): Promise<void> {
   const { environment, name, log, source, target, copy, signal } = move
   await source.notes.set(name, { copyId: move.copyId })
@@ -72,28 +72,28 @@ function paceOf(move: LogMove): CopyPace {
 }
 
 /**
- * Runs while the log is not synced, so both folders hold every record that was acknowledged as durable. A crash at any
+ * Runs while the log is not synced, so both directories hold every record that was acknowledged as durable. A crash at any
  * step leaves one of them or both, with notes that point at each other. False: an empty log got its first record.
  */
 async function switchOver(move: LogMove): Promise<boolean> {
   const { environment, name, log, source, target, copy, copyId } = move
   const { files } = environment.platform
   const { hasFiles } = log
-  const folder = join(target.path, name)
-  const sourceFolder = log.directory
+  const directory = join(target.path, name)
+  const sourceDirectory = log.directory
   if (hasFiles) await copy.update(log.directory, 'all')
   else await removeOwnDirectory(environment, copy.path)
   const hasSwitched = await target.whileArriving(name, log, source, async () => {
     await source.notes.set(name, { copyId, peer: target.directoryId })
     if (hasFiles !== log.hasFiles) return false
-    if (hasFiles) renameOwnDirectorySync(files, copy.path, folder)
+    if (hasFiles) renameOwnDirectorySync(files, copy.path, directory)
     try {
       if (hasFiles) await files.syncDirectory(target.path)
-      handOver(move, folder)
+      handOver(move, directory)
       return true
     } catch (error) {
-      await environment.handles.whenClosedIn(folder)
-      if (hasFiles && !target.failIfAtFault(error)) await target.guard(() => renameOwn(files, folder, copy.path))
+      await environment.handles.whenClosedIn(directory)
+      if (hasFiles && !target.failIfAtFault(error)) await target.guard(() => renameOwn(files, directory, copy.path))
       throw error
     }
   })
@@ -101,8 +101,8 @@ async function switchOver(move: LogMove): Promise<boolean> {
   // The move is done. A directory that fails from here on reports that itself.
   if (hasFiles)
     await source.remover
-      .removeFolder(sourceFolder, name, 0)
-      .catch((error: unknown) => source.fail(storageErrorOf(error, sourceFolder)))
+      .removeDirectory(sourceDirectory, name, 0)
+      .catch((error: unknown) => source.fail(storageErrorOf(error, sourceDirectory)))
   await Promise.allSettled([
     source.checkpoints.cleanedOffsets.run(),
     target.marks.save(),
@@ -112,16 +112,18 @@ async function switchOver(move: LogMove): Promise<boolean> {
   return true
 }
 
-/** Synchronous, so that no append comes between the last copied byte and the change of folders. */
-function handOver({ environment, name, log, source, target, copy }: LogMove, folder: string): void {
+/** Synchronous, so that no append comes between the last copied byte and the change of directories. */
+function handOver({ environment, name, log, source, target, copy }: LogMove, directory: string): void {
   if (!log.isOnline || !target.isOnline) throw new Error('A log directory went offline')
-  const logFiles = log.segments.map((segment) => new BufferedFile(environment.handles, join(folder, segment.logName)))
+  const logFiles = log.segments.map(
+    (segment) => new BufferedFile(environment.handles, join(directory, segment.logName)),
+  )
   try {
     for (const [i, segment] of log.segments.entries()) copy.completeSync(segment, logFiles[i]!)
   } catch (error) {
     for (const file of logFiles) file.discard()
     throw error
   }
-  log.useFolder(target, target.journal, folder, logFiles)
+  log.useDirectory(target, target.journal, directory, logFiles)
   target.adopt(name, source)
 }

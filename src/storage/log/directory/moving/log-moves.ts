@@ -6,7 +6,7 @@ import { ownsEntry } from '../../log-share.ts'
 import { Mutex } from '../../mutex.ts'
 import { parseCopyName, parsePartitionName, removeOwnDirectory } from '../../own-files.ts'
 import type { LogDirectory } from '../log-directory.ts'
-import { FolderCopy } from './folder-copy.ts'
+import { DirectoryCopy } from './directory-copy.ts'
 import { type LogMove, moveLog } from './log-move.ts'
 
 /** Progress of a partition in the directory that it moves to. */
@@ -25,7 +25,7 @@ interface Options extends Pick<LogMove, 'environment' | 'pace'> {
   readonly onMoved: (log: LocalLog, directoryId: Uuid) => void
 }
 
-/** A folder name has at most 255 characters, and that of a copy ends in `.<32 hex digits>-future`. */
+/** A directory name has at most 255 characters, and that of a copy ends in `.<32 hex digits>-future`. */
 export const maxMovableNameLength = 215
 
 /** The unfinished moves between a node's log directories (KIP-113). Calls for one partition must not overlap. */
@@ -48,7 +48,7 @@ export class LogMoves {
       if (!this.#moves.has(name) && (isNoted || (holders.length === 0 && !areAllOpen))) {
         await copy.load()
         this.#moves.set(name, { target, copy, copyId })
-      } else await target.remover.removeFolder(copy.path, name, 0)
+      } else await target.remover.removeDirectory(copy.path, name, 0)
     }
   }
 
@@ -85,7 +85,7 @@ export class LogMoves {
     const source = directories.find(({ replicas }) => replicas.log(name) === log) ?? target
     if (source === target) return await source.notes.set(name, undefined).then(() => 'there')
     const copyId = environment.platform.random.bytes(16).toString('hex')
-    const copy = new FolderCopy(environment, join(target.path, `${name}.${copyId}-future`))
+    const copy = new DirectoryCopy(environment, join(target.path, `${name}.${copyId}-future`))
     this.#moves.set(name, { target, copy, copyId })
     await this.resume(name, log, source)
     return 'moving'
@@ -150,7 +150,7 @@ export class LogMoves {
     if (move?.target.isOnline !== true) return
     const { target, copy } = move
     await target.guard(async () => {
-      if ((await this.#files.stat(copy.path)) !== undefined) await target.remover.removeFolder(copy.path, name, 0)
+      if ((await this.#files.stat(copy.path)) !== undefined) await target.remover.removeDirectory(copy.path, name, 0)
     })
   }
 
@@ -159,7 +159,7 @@ export class LogMoves {
       const parsed = parseCopyName(entry.name)
       if (entry.kind !== 'directory' || entry.isLink === true || parsed === undefined) return []
       if (!ownsEntry(this.#options.environment.share, parsed.name)) return []
-      return { ...parsed, copy: new FolderCopy(this.#options.environment, join(path, entry.name)) }
+      return { ...parsed, copy: new DirectoryCopy(this.#options.environment, join(path, entry.name)) }
     })
   }
 }

@@ -8,7 +8,7 @@ const fileName = 'log-move-checkpoint'
 const version = 1
 
 interface MoveNote {
-  /** Set during a move: the id in the name of the folder into which this directory's log is being copied. */
+  /** Set during a move: the id in the name of the directory into which this log directory's replica is being copied. */
   readonly copyId?: string | undefined
   /**
    * The other directory of a move. It may have a newer log of the partition, or a note that names the next directory.

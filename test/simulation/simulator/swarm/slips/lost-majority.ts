@@ -6,7 +6,7 @@
 import { rejoinQuorum, rescueQuorum } from '../../../../../src/broker/node/rescue/index.ts'
 import { Cluster, electLeaders, isConnectionFault } from '../../../../../src/client/engine/index.ts'
 import { RookeryError, UsageError } from '../../../../../src/foundation/base/index.ts'
-import { metadataLogFolder } from '../../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../../src/foundation/config/index.ts'
 import { logsAtBrokers, planDiscard, planRefill, refill } from '../../../../../src/operations/refill/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import { untilWhole } from '../../cluster/assembly.ts'
@@ -141,7 +141,7 @@ class Rescuer {
     await bringDown(this.#nemesis, this.#servers)
     this.#nemesis.tell('a cluster is formed anew')
     for (const server of this.#servers) {
-      server.host.disk.loseFile(`${logDirectory}/${metadataLogFolder}`)
+      server.host.disk.loseFile(`${logDirectory}/${metadataLogDirectory}`)
       await formAnewAt(server)
     }
     for (const server of this.#servers) server.start()

@@ -2,7 +2,7 @@
  * Slips that hit all nodes, or all of the metadata. The cluster that comes out may have new ids, which the other checkers
  * could not follow. So such a slip is the last act of its seed, and meets whatever the seed has left on the disks.
  */
-import { metadataLogFolder } from '../../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../../src/foundation/config/index.ts'
 import { PropertyViolation } from '../../checkers/checker.ts'
 import { untilWhole } from '../../cluster/assembly.ts'
 import type { ClusterNemesis } from '../../cluster/nemesis.ts'
@@ -18,7 +18,7 @@ import { bringDown, pickSettingsSlip } from './settings.ts'
 import { followRunbook, type WayBack } from './way-back.ts'
 
 const topic = 'last'
-const metadataLog = `${logDirectory}/${metadataLogFolder}`
+const metadataLog = `${logDirectory}/${metadataLogDirectory}`
 
 /** A slip, and the way to take it back. */
 interface Slip extends Pick<WayBack, 'isMetadataLost'> {

@@ -6,7 +6,7 @@ import { BatchView, buildBatch } from '../../../../../src/foundation/protocol/in
 import type { LogEnvironment } from '../../../../../src/storage/log/environment.ts'
 import { IndexComparison } from '../../../../../src/storage/log/integrity/index-comparison.ts'
 import { lastBatchIn } from '../../../../../src/storage/log/integrity/last-batch.ts'
-import { patchOfFolder } from '../../../../../src/storage/log/integrity/patch.ts'
+import { patchOfDirectory } from '../../../../../src/storage/log/integrity/patch.ts'
 import { ReadBuffers } from '../../../../../src/storage/log/segments/read-buffers.ts'
 import { batchOf, replaceFiles } from '../support.ts'
 
@@ -53,7 +53,7 @@ describe('a patch', () => {
       return batch
     }
     const environment = await environmentWith([Buffer.alloc(count * batch.length)], error)
-    return (await patchOfFolder(environment, '/log', start, count, [source]))?.bytes.length
+    return (await patchOfDirectory(environment, '/log', start, count, [source]))?.bytes.length
   }
 
   test('covers blocks that the disk cannot read, and any other error is passed on', async () => {

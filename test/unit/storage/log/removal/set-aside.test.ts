@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { metadataLogFolder } from '../../../../../src/foundation/config/index.ts'
+import { metadataLogDirectory } from '../../../../../src/foundation/config/index.ts'
 import { createMemoryFiles, createRealPlatform } from '../../../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import { writeLines } from '../../../../../src/storage/log/directory/checkpoint-files.ts'
@@ -37,7 +37,7 @@ async function directoryWith(...paths: string[]): Promise<string> {
 test.each([
   ['records', `${cut}-repair/orders-0`, segment],
   ['journal', `${cut}-journal`, 'journal-1-0000abcd.wal'],
-  ['metadata-log', `${cut}-rescued/${metadataLogFolder}`, 'log/CURRENT'],
+  ['metadata-log', `${cut}-rescued/${metadataLogDirectory}`, 'log/CURRENT'],
 ])('a copy of the kind %s is listed and discarded, but a foreign file in it stays', async (kind, folder, own) => {
   for (const names of [[own], [own, 'notes.txt']]) {
     const directory = await directoryWith(...names.map((name) => `${folder}/${name}`))

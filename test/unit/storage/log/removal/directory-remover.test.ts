@@ -5,7 +5,7 @@ import { createMemoryFiles, replaceFile } from '../../../../../src/foundation/pl
 import { silentLogger as logger } from '../../../../../src/foundation/telemetry/index.ts'
 import { DamagedLogError, EpochMismatchError, StorageError } from '../../../../../src/storage/log/errors.ts'
 import { listCutCopies } from '../../../../../src/storage/log/removal/cut-copies.ts'
-import { FolderRemover } from '../../../../../src/storage/log/removal/folder-remover.ts'
+import { DirectoryRemover } from '../../../../../src/storage/log/removal/directory-remover.ts'
 import { segmentFileName } from '../../../../../src/storage/log/segments/partition-files.ts'
 import { turn } from '../../../../support/condition.ts'
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
@@ -28,7 +28,7 @@ async function folderWith(texts: string[], isFull = false) {
   const files = replaceFiles(memory, { remove, syncDirectory: step('sync') })
   const platform = { files, clock: time, timers: time, random: { uuid: () => topicId } }
   const environment = { platform, logger, handles: { whenClosedIn: step('close') } }
-  const remover = new FolderRemover(environment as never, logger, {
+  const remover = new DirectoryRemover(environment as never, logger, {
     path: directory,
     isFull,
     checkpoints: { saveBounds },
@@ -45,7 +45,7 @@ test.each([1000, 2 ** 40])(
   'a folder is renamed durably before the checkpoints drop it, and goes after %i ms',
   async (ms) => {
     const { remover, steps, names, pass } = await folderWith(['a'])
-    await remover.removeFolder(path, name, ms)
+    await remover.removeDirectory(path, name, ms)
     expect(steps).toEqual([`close ${name}`, `sync ${deleted}`, `checkpoint ${deleted}`])
     await pass(Math.min(ms, maxTimerMs) - 1)
     expect(await names()).toEqual([deleted])
@@ -60,7 +60,7 @@ test.each([
 ])('after a failed checkpoint, a folder goes at once only if the disk is full: %s', async (isFull, expected) => {
   const { remover, steps, saveBounds } = await folderWith(['a'], isFull)
   saveBounds.mockRejectedValueOnce(new Error('ENOSPC'))
-  await remover.removeFolder(path, name, 1000).catch(() => steps.push('failed'))
+  await remover.removeDirectory(path, name, 1000).catch(() => steps.push('failed'))
   expect(steps.slice(2)).toEqual(expected)
 })
 

@@ -3,22 +3,22 @@ import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError, RequestRefusedError, UnknownBrokerError } from '../errors.ts'
 
-/** The target folder of a replica on its broker. */
-export interface ReplicaFolder extends TopicPartition {
+/** The target directory of a replica on its broker. */
+export interface ReplicaDirectory extends TopicPartition {
   readonly broker: number
   /** Absolute. */
   readonly path: string
 }
 
 /**
- * Moves replicas that are on their brokers already; the others will be made in their folders. Throws `RequestRefusedError` for the
+ * Moves replicas that are on their brokers already; the others will be made in their directories. Throws `RequestRefusedError` for the
  * first that can't be.
  */
-export async function moveToFolders(cluster: Cluster, folders: readonly ReplicaFolder[]): Promise<void> {
+export async function moveToDirectories(cluster: Cluster, directories: readonly ReplicaDirectory[]): Promise<void> {
   await cluster.refresh([])
-  const unknown = folders.find(({ broker }) => !cluster.addresses.has(broker))
+  const unknown = directories.find(({ broker }) => !cluster.addresses.has(broker))
   if (unknown !== undefined) throw new UnknownBrokerError(unknown.broker, [...cluster.addresses.keys()])
-  for (const [broker, own] of byBroker(folders)) {
+  for (const [broker, own] of byBroker(directories)) {
     const connection = await cluster.broker(broker)
     const dirs = own.map(({ topic, partition, path }) => ({ path, topics: [{ name: topic, partitions: [partition] }] }))
     const { results } = await connection.call(apis.AlterReplicaLogDirs, { dirs }, { timeoutMs: cluster.timeoutMs })
@@ -31,10 +31,13 @@ export async function moveToFolders(cluster: Cluster, folders: readonly ReplicaF
   }
 }
 
-/** The replicas that have not reached their target folders. */
-export async function notInFolders(cluster: Cluster, folders: readonly ReplicaFolder[]): Promise<ReplicaFolder[]> {
-  const left: ReplicaFolder[] = []
-  for (const [broker, own] of byBroker(folders)) {
+/** The replicas that have not reached their target directories. */
+export async function notInDirectories(
+  cluster: Cluster,
+  directories: readonly ReplicaDirectory[],
+): Promise<ReplicaDirectory[]> {
+  const left: ReplicaDirectory[] = []
+  for (const [broker, own] of byBroker(directories)) {
     const connection = await cluster.broker(broker)
     const topics = [...new Set(own.map(({ topic }) => topic))].map((topic) => ({
       topic,
@@ -46,20 +49,20 @@ export async function notInFolders(cluster: Cluster, folders: readonly ReplicaFo
       { timeoutMs: cluster.timeoutMs },
     )
     expectNoError(`Log directories of broker ${broker}`, errorCode)
-    const isThere = ({ topic, partition, path }: ReplicaFolder) =>
+    const isThere = ({ topic, partition, path }: ReplicaDirectory) =>
       results
         .filter(({ logDir }) => logDir === path)
-        .flatMap((folder) => folder.topics.filter(({ name }) => name === topic))
+        .flatMap((directory) => directory.topics.filter(({ name }) => name === topic))
         .some(({ partitions }) => partitions.some((each) => each.partitionIndex === partition && !each.isFutureKey))
     left.push(...own.filter((each) => !isThere(each)))
   }
   return left
 }
 
-function byBroker(folders: readonly ReplicaFolder[]): Map<number, ReplicaFolder[]> {
-  const brokers = new Map<number, ReplicaFolder[]>()
-  for (const folder of folders) {
-    brokers.getOrInsert(folder.broker, []).push(folder)
+function byBroker(directories: readonly ReplicaDirectory[]): Map<number, ReplicaDirectory[]> {
+  const brokers = new Map<number, ReplicaDirectory[]>()
+  for (const directory of directories) {
+    brokers.getOrInsert(directory.broker, []).push(directory)
   }
   return brokers
 }

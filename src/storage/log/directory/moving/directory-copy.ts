@@ -25,10 +25,10 @@ const fullSpeed: CopyPace = {
 }
 
 /**
- * A byte-for-byte copy of a partition's folder. Bytes found in it are compared with the original and kept up to the first
+ * A byte-for-byte copy of a partition's directory. Bytes found in it are compared with the original and kept up to the first
  * difference. So a copy can be continued after a crash, a truncation or a compaction.
  */
-export class FolderCopy {
+export class DirectoryCopy {
   readonly path: string
   readonly #environment: LogEnvironment
   readonly #sizes = new Map<string, number>()
@@ -68,7 +68,7 @@ export class FolderCopy {
   }
 
   /**
-   * One pass over the folder `from`. It copies `.log` files, which only grow, and all files of the segments below
+   * One pass over the directory `from`. It copies `.log` files, which only grow, and all files of the segments below
    * `closedOffset`. Other files are rewritten in place, so only the last pass, with 'all', copies them.
    */
   async update(from: string, closedOffset: Offset | 'all', pace = fullSpeed): Promise<void> {

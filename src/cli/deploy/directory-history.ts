@@ -1,34 +1,34 @@
-/** The folder and the hosts both note each deploy that changes something. A copy that lacks a host's last one is older. */
+/** The directory and the hosts both note each deploy that changes something. A copy that lacks a host's last one is older. */
 import { randomUUID } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { messageOf } from '../../foundation/base/index.ts'
-import { operatorFolder } from '../init/cluster-plan.ts'
+import { operatorDirectory } from '../init/cluster-plan.ts'
 import { writeFileLike } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
-import { isCheckoutBefore, revisionsOf, settingsIdOf } from './folder-revisions.ts'
+import { isCheckoutBefore, revisionsOf, settingsIdOf } from './directory-revisions.ts'
 import type { Hosts } from './hosts.ts'
-import type { DeployNote, FolderHistory, HostState, Wanted } from './model.ts'
+import type { DeployNote, DirectoryHistory, HostState, Wanted } from './model.ts'
 
-export const historyFile = `${operatorFolder}/deploys.txt`
+export const historyFile = `${operatorDirectory}/deploys.txt`
 const header = '# The deploys that this copy of the folder knows. Share this file with the rest of the folder.\n'
 
-export function readHistory(directory: string): FolderHistory {
+export function readHistory(directory: string): DirectoryHistory {
   // A plan asks several times for each host, and each result takes several runs of Git.
   const results = new Map<string, boolean>()
   const isBefore = (note: DeployNote): boolean => {
     return results.getOrInsertComputed(note.id, () => isCheckoutBefore(directory, note))
   }
-  const folder = { place: `${hostname()}:${realpathSync(directory)}`, revisions: revisionsOf(directory), isBefore }
+  const path = { place: `${hostname()}:${realpathSync(directory)}`, revisions: revisionsOf(directory), isBefore }
   try {
-    return { ...folder, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
+    return { ...path, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
   } catch (error) {
-    return { ...folder, deployIds: [], readFault: messageOf(error) }
+    return { ...path, deployIds: [], readFault: messageOf(error) }
   }
 }
 
-export function historyWarnings({ readFault }: FolderHistory): string[] {
+export function historyWarnings({ readFault }: DirectoryHistory): string[] {
   if (readFault === undefined) return []
   return [`${historyFile} counts as missing, so this folder may count as an older copy. ${readFault}`]
 }
@@ -47,7 +47,7 @@ export function parseNote(text: string): DeployNote | undefined {
   }
 }
 
-export function hasMissed({ place, deployIds, revisions, isBefore }: FolderHistory, note: DeployNote): boolean {
+export function hasMissed({ place, deployIds, revisions, isBefore }: DirectoryHistory, note: DeployNote): boolean {
   if (note.revision !== undefined && revisions?.includes(note.revision)) return false
   // Git ignores deploys.txt, so that file still lists the last deploy after `git checkout` of an earlier commit.
   if (isBefore?.(note) === true) return true
@@ -70,7 +70,7 @@ export async function notingDeploy(hosts: Hosts, run: AcceptedRun, runSteps: () 
   if (isOlder && run.wanted.skipped.length === 0) await noteDeploy(hosts, run)
 }
 
-/** The folder is written first, so that an interrupted run does not make it look older. */
+/** The directory is written first, so that an interrupted run does not make it look older. */
 async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges }: AcceptedRun): Promise<void> {
   const { place, deployIds } = readHistory(directory)
   const members = states.filter(({ host }) => wanted.machines.some((each) => each.host === host))
@@ -104,5 +104,5 @@ async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges 
 /** Fails if the file cannot be read, because replacing it would lose a colleague's lines. */
 async function addToHistory(directory: string, lines: Iterable<string>): Promise<void> {
   const text = historyText(directory) + [...lines].join('')
-  await writeFileLike(join(directory, historyFile), text, join(directory, operatorFolder, 'cluster.json'))
+  await writeFileLike(join(directory, historyFile), text, join(directory, operatorDirectory, 'cluster.json'))
 }

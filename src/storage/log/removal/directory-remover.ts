@@ -9,7 +9,7 @@ import { cutPartition } from '../integrity/cut-records.ts'
 import { deletedNameOf, removeOwnDirectory, removeOwnFile, renameOwn } from '../own-files.ts'
 import { hasRecords, PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 
-/** Limit on concurrent removals. Deleting thousands of partitions makes as many folders due a minute later. */
+/** Limit on concurrent removals. Deleting thousands of partitions makes as many directories due a minute later. */
 const maxConcurrent = 4
 
 interface Directory {
@@ -19,14 +19,14 @@ interface Directory {
 }
 
 /**
- * Removes and cuts the partitions' folders of one log directory, once `admit` has allowed it. Files that are out of use go
+ * Removes and cuts the partitions' directories of one log directory, once `admit` has allowed it. Files that are out of use go
  * after a delay, a few at a time. The next start removes any leftovers.
  */
-export class FolderRemover {
+export class DirectoryRemover {
   readonly #environment: LogEnvironment
   readonly #logger: Logger
   readonly #directory: Directory
-  /** Makes the renames of deleted folders durable and drops them from the checkpoints. Concurrent deletions share a run. */
+  /** Makes the renames of deleted directories durable and drops them from the checkpoints. Concurrent deletions share a run. */
   readonly #deletions: Coalesced
   readonly #timers = new Map<Timer, () => Promise<void>>()
   readonly #due = new Deque<() => Promise<void>>()
@@ -42,8 +42,8 @@ export class FolderRemover {
     })
   }
 
-  /** Renames the folder at `path`, durably, and removes it after `delayMs`. */
-  async removeFolder(path: string, name: string, delayMs: number): Promise<void> {
+  /** Renames the directory at `path`, durably, and removes it after `delayMs`. */
+  async removeDirectory(path: string, name: string, delayMs: number): Promise<void> {
     const renamed = await this.#renameToDeleted(path, name).catch(unlessRemoved)
     if (renamed === undefined) return await this.#deletions.run()
     try {
@@ -70,7 +70,7 @@ export class FolderRemover {
     return removeOwnDirectory(this.#environment, renamed)
   }
 
-  /** Removes a folder without acknowledged records, or one of a deleted partition, at once. Foreign entries move aside with it, so that the name is free. */
+  /** Removes a directory without acknowledged records, or one of a deleted partition, at once. Foreign entries move aside with it, so that the name is free. */
   async removeAtOnce(name: string): Promise<void> {
     const { files } = this.#environment.platform
     const { path } = this.#directory
@@ -81,7 +81,7 @@ export class FolderRemover {
   }
 
   /**
-   * Moves a folder without a topic id to `cut-records/`, or removes it if it has no records. A power loss may have taken or
+   * Moves a directory without a topic id to `cut-records/`, or removes it if it has no records. A power loss may have taken or
    * torn `partition.metadata` before the first sync, or somebody has removed or emptied it together with the checkpoints.
    */
   async keepUnidentified(name: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** The folder of `rookery init`: one folder for each machine, and the operator's. Every change checks first, and then writes. */
+/** The directory of `rookery init`: one directory for each machine, and the operator's. Every change checks first, and then writes. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -11,16 +11,16 @@ import {
 } from '../../foundation/platform/index.ts'
 import { javaProperties } from '../connection/client-files.ts'
 import { UsageError } from '../exit.ts'
-import { claimPrivateFolder, createPrivateFiles, writeFolderFile } from '../local-files/private-files.ts'
+import { claimPrivateDirectory, createPrivateFiles, writeDirectoryFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
 import { note } from '../terminal/output.ts'
 import {
   type ClusterPlan,
   checkMachines,
   clientAddresses,
-  folderOf,
+  directoryOf,
   type Machine,
-  operatorFolder,
+  operatorDirectory,
   parsePlan,
   sharedSettingsFile,
   voterAddresses,
@@ -31,7 +31,7 @@ import { entriesOf, linesOf, settingIn, withSetting } from './properties-text.ts
 
 export const authorityValidMs = 20 * 365 * 86_400_000
 
-export class ClusterFolder {
+export class ClusterDirectory {
   plan: ClusterPlan
   readonly #path: string
   /** The CA's own certificate comes first. Its issuers may follow, and the other CA during a change of the CA. */
@@ -39,34 +39,37 @@ export class ClusterFolder {
   /** Of the machines' certificates. */
   readonly #validMs: number
 
-  static async create(path: string, plan: ClusterPlan, validMs: number): Promise<ClusterFolder> {
+  static async create(path: string, plan: ClusterPlan, validMs: number): Promise<ClusterDirectory> {
     checkMachines(plan.machines)
-    await claimPrivateFolder(
+    await claimPrivateDirectory(
       path,
       'Choose another with --dir. To change the cluster in it, use --add, --replace, --remove or --renew',
     )
     const authority = createAuthority(`Rookery CA ${plan.clusterId}`, authorityValidMs)
-    const folder = new ClusterFolder(path, plan, authority, validMs)
+    const directory = new ClusterDirectory(path, plan, authority, validMs)
     await createPrivateFiles(path, { '.gitignore': '*\n', [sharedSettingsFile]: sharedSettings })
-    await createPrivateFiles(join(path, operatorFolder), {
+    await createPrivateFiles(join(path, operatorDirectory), {
       'ca.key': authority.key,
       'ca.pem': authority.certificate,
       'admin.properties': adminProperties(plan, authority),
     })
-    for (const machine of plan.machines) await folder.#createMachine(machine, await folder.#issue(machine))
-    await folder.#savePlan()
-    return folder
+    for (const machine of plan.machines) await directory.#createMachine(machine, await directory.#issue(machine))
+    await directory.#savePlan()
+    return directory
   }
 
-  static open(path: string, validMs: number): ClusterFolder {
-    const [keyPath, certificatePath] = [join(path, operatorFolder, 'ca.key'), join(path, operatorFolder, 'ca.pem')]
+  static open(path: string, validMs: number): ClusterDirectory {
+    const [keyPath, certificatePath] = [
+      join(path, operatorDirectory, 'ca.key'),
+      join(path, operatorDirectory, 'ca.pem'),
+    ]
     const plan = readPlan(path)
     const authority = readPair(keyPath, certificatePath)
     const { validToDate } = new X509Certificate(authority.certificate)
     if (validToDate.getTime() <= Date.now())
       throw new UsageError(`${certificatePath} expired on ${validToDate.toISOString()}`)
-    warnOfOtherAuthority(join(path, operatorFolder, 'admin.properties'), authority, certificatePath)
-    return new ClusterFolder(path, plan, authority, validMs)
+    warnOfOtherAuthority(join(path, operatorDirectory, 'admin.properties'), authority, certificatePath)
+    return new ClusterDirectory(path, plan, authority, validMs)
   }
 
   private constructor(path: string, plan: ClusterPlan, authority: KeyAndCertificate, validMs: number) {
@@ -77,11 +80,11 @@ export class ClusterFolder {
   }
 
   pathOf({ host }: Machine, name = ''): string {
-    return join(this.#path, folderOf(host), name)
+    return join(this.#path, directoryOf(host), name)
   }
 
   operatorPath(name = ''): string {
-    return join(this.#path, operatorFolder, name)
+    return join(this.#path, operatorDirectory, name)
   }
 
   machineOf(host: string): Machine {
@@ -97,7 +100,7 @@ export class ClusterFolder {
     return new X509Certificate(readSettingsFile(this.pathOf(machine, 'node.pem'))).validToDate
   }
 
-  /** Adds machines. One with the node id of another takes its place, and the other's folder stays. */
+  /** Adds machines. One with the node id of another takes its place, and the other's directory stays. */
   async add(added: readonly Machine[]): Promise<void> {
     const before = this.plan
     const kept = before.machines.filter(({ nodeId }) => added.every((each) => each.nodeId !== nodeId))
@@ -124,7 +127,7 @@ export class ClusterFolder {
     await this.#updateAdmin(before)
   }
 
-  /** Marks a broker for removal. Its folder stays. */
+  /** Marks a broker for removal. Its directory stays. */
   async remove({ nodeId, host }: Machine): Promise<void> {
     const before = this.plan
     const machines = before.machines.filter((each) => each.nodeId !== nodeId)
@@ -178,7 +181,7 @@ export class ClusterFolder {
     if (host !== old.host) await this.add([machine])
     else {
       await this.renew([machine], 'new-keys')
-      await writeFolderFile(
+      await writeDirectoryFile(
         this.pathOf(machine, 'node.properties'),
         withSetting(this.#settingsOf(machine), generationKey, `${generation}`),
       )
@@ -188,14 +191,14 @@ export class ClusterFolder {
     return machine
   }
 
-  /** Issues new certificates. A machine whose folder was moved away gets all its files again, with a new key. */
+  /** Issues new certificates. A machine whose directory was moved away gets all its files again, with a new key. */
   async renew(machines: readonly Machine[], keys: 'same-keys' | 'new-keys'): Promise<void> {
     const ownKeys = machines.map((machine) => this.#ownKeyOf(machine))
     const pems = await Promise.all(
       machines.map((machine, index) => this.#issue(machine, keys === 'same-keys' ? ownKeys[index] : undefined)),
     )
     for (const [index, machine] of machines.entries()) {
-      if (existsSync(this.pathOf(machine))) await writeFolderFile(this.pathOf(machine, 'node.pem'), pems[index]!)
+      if (existsSync(this.pathOf(machine))) await writeDirectoryFile(this.pathOf(machine, 'node.pem'), pems[index]!)
       else await this.#createMachine(machine, pems[index]!)
     }
   }
@@ -252,13 +255,16 @@ export class ClusterFolder {
 
 /** Throws `UsageError`. */
 export function readPlan(directory: string): ClusterPlan {
-  const path = join(directory, operatorFolder, 'cluster.json')
+  const path = join(directory, operatorDirectory, 'cluster.json')
   if (!existsSync(path)) throw new UsageError(`${path} does not exist: give the cluster's folder with --dir`)
   return parsePlan(readSettingsFile(path), path)
 }
 
 export function writePlan(directory: string, plan: ClusterPlan): Promise<void> {
-  return writeFolderFile(join(directory, operatorFolder, 'cluster.json'), `${JSON.stringify(plan, undefined, 2)}\n`)
+  return writeDirectoryFile(
+    join(directory, operatorDirectory, 'cluster.json'),
+    `${JSON.stringify(plan, undefined, 2)}\n`,
+  )
 }
 
 /** A key and its certificate, followed by the intermediate CAs. Without `oldKey`, the key is new. */
@@ -285,7 +291,7 @@ async function updateAddresses(
   if (!existsSync(path) || `${before}` === `${after}`) return
   const text = readSettingsFile(path)
   if (settingIn(text, key)?.replace(/\s/g, '') === `${before}`)
-    await writeFolderFile(path, withSetting(text, key, `${after}`))
+    await writeDirectoryFile(path, withSetting(text, key, `${after}`))
   else note(`${path} was edited, and stays as it is. Set ${key}=${after} in it`)
 }
 

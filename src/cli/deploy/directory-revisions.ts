@@ -1,5 +1,5 @@
 /**
- * Asks Git whether a cluster's folder is older or newer than the deployed one, in the two cases where `deploys.txt` is wrong.
+ * Asks Git whether a cluster's directory is older or newer than the deployed one, in the two cases where `deploys.txt` is wrong.
  * A pipeline's fresh checkout lacks that file, although it is current. And after `git checkout HEAD~1` the file still lists the
  * last deploy, although the settings have gone back.
  */
@@ -15,7 +15,7 @@ const maxCommits = 10_000
 const maxLaterCommits = 200
 
 /**
- * The folder's `<commit>:<path>:<digest>`, then the same for the earlier commits. Empty unless cluster.properties is as committed.
+ * The directory's `<commit>:<path>:<digest>`, then the same for the earlier commits. Empty unless cluster.properties is as committed.
  * The machines' files hold secrets, and are rarely in Git. The digest stands for them.
  */
 export function revisionsOf(directory: string): string[] {
@@ -29,8 +29,8 @@ export function revisionsOf(directory: string): string[] {
     // A shallow clone lists no parents, but its commit still names them.
     const [header = ''] = git('cat-file', 'commit', 'HEAD').split('\n\n')
     const parents = header.match(/(?<=^parent )\w+/gm) ?? []
-    const folder = `${git('rev-parse', '--show-prefix')}:${digestOfMachines(directory)}`
-    return [...commits, ...parents].map((commit) => `${commit}:${folder}`)
+    const path = `${git('rev-parse', '--show-prefix')}:${digestOfMachines(directory)}`
+    return [...commits, ...parents].map((commit) => `${commit}:${path}`)
   } catch {
     return [] // without Git, the ids alone decide
   }
@@ -54,7 +54,7 @@ export function isCheckoutBefore(directory: string, note: Pick<DeployNote, 'revi
   const isBefore = (deployed: string): boolean => {
     const base = git('merge-base', 'HEAD', deployed)
     if (base === deployed) return false
-    // The repository may hold an application too, whose commits say nothing about this folder.
+    // The repository may hold an application too, whose commits say nothing about this directory.
     if (base === git('rev-parse', 'HEAD'))
       return git('diff', '--name-only', base, deployed, '--', '*.properties', '*.pem') !== ''
     return settingsAt('HEAD') === settingsAt(base) && settingsAt(deployed) !== settingsAt(base)

@@ -8,7 +8,7 @@ import { setAsideAdvice as advice, type StrayNote, writeStrayNote } from '../rem
 const maxNamed = 20
 
 /** One thread's set-aside logs in a log directory, for the warnings and the metric. See `removal/stray-logs.ts`. */
-export class StrayFolders {
+export class StrayDirectories {
   readonly #environment: LogEnvironment
   readonly #logger: Logger
   readonly #directory: string
@@ -26,7 +26,7 @@ export class StrayFolders {
     this.#logger.warn({ count: names.length, entries: names.slice(0, maxNamed), advice }, 'logs are set aside')
   }
 
-  /** Sets the folder of a closed log aside. Durable when it resolves. */
+  /** Sets the directory of a closed log aside. Durable when it resolves. */
   async setAside(name: string, note: StrayNote): Promise<void> {
     const { platform, handles } = this.#environment
     const { files } = platform

@@ -6,8 +6,8 @@ import { directoryLockHolder } from '../../foundation/platform/index.ts'
 import { PartitionFiles, segmentFileName } from '../../storage/log/index.ts'
 import { UsageError } from '../exit.ts'
 
-/** One partition's folder, `orders-0/`. */
-export interface PartitionFolder {
+/** One partition's directory, `orders-0/`. */
+export interface PartitionDirectory {
   readonly path: string
   /** `orders-0` */
   readonly name: string
@@ -29,16 +29,16 @@ export interface SegmentFile {
 
 /** A path from the command line, classified by its content. */
 export type LogPath =
-  | { readonly kind: 'directory'; readonly path: string; readonly partitions: readonly PartitionFolder[] }
-  | { readonly kind: 'partition'; readonly path: string; readonly partition: PartitionFolder }
+  | { readonly kind: 'directory'; readonly path: string; readonly partitions: readonly PartitionDirectory[] }
+  | { readonly kind: 'partition'; readonly path: string; readonly partition: PartitionDirectory }
   | {
       readonly kind: 'segment'
       readonly path: string
-      readonly partition: PartitionFolder
+      readonly partition: PartitionDirectory
       readonly segment: SegmentFile
     }
 
-/** Throws `UsageError` for what is neither a segment, nor a partition's folder, nor a folder of partitions. */
+/** Throws `UsageError` for what is neither a segment, nor a partition's directory, nor a directory of partitions. */
 export async function openLogPath(given: string): Promise<LogPath> {
   const path = resolve(given)
   const found = await stat(path).catch(() => undefined)
@@ -47,17 +47,17 @@ export async function openLogPath(given: string): Promise<LogPath> {
     throw new UsageError(`There is no file or directory ${given}${hint}`)
   }
   if (found.isFile()) {
-    const partition = await readPartitionFolder(dirname(path))
+    const partition = await readPartitionDirectory(dirname(path))
     const segment = partition?.segments.find((each) => each.path === path)
     if (partition !== undefined && segment !== undefined) return { kind: 'segment', path, partition, segment }
     throw new UsageError(`${given} is not a segment: expected a file such as orders-0/00000000000000000000.log`)
   }
-  const partition = await readPartitionFolder(path)
+  const partition = await readPartitionDirectory(path)
   if (partition !== undefined) return { kind: 'partition', path, partition }
   const names = await readdir(path)
-  const partitions: PartitionFolder[] = []
+  const partitions: PartitionDirectory[] = []
   for (const name of names.sort()) {
-    const each = await readPartitionFolder(join(path, name))
+    const each = await readPartitionDirectory(join(path, name))
     if (each !== undefined) partitions.push(each)
   }
   const isKnown = names.includes('meta.properties') || partitions.some(({ files }) => files.names.length > 0)
@@ -71,13 +71,13 @@ export async function openLogPath(given: string): Promise<LogPath> {
   return { kind: 'directory', path, partitions }
 }
 
-/** The folder of `log.dirs` in which a partition's folder, or a path itself, is. */
+/** The directory of `log.dirs` in which a partition's directory, or a path itself, is. */
 export function logDirectoryOf(log: LogPath): string {
   return log.kind === 'directory' ? log.path : dirname(log.partition.path)
 }
 
 /**
- * Names the process that may be writing to the folder, as in `process 4711`; undefined if none is known. Rookery's lock
+ * Names the process that may be writing to the directory, as in `process 4711`; undefined if none is known. Rookery's lock
  * names its holder. Kafka uses a system lock, which Linux lists.
  */
 export async function lockHolderOf(logDirectory: string): Promise<string | undefined> {
@@ -96,8 +96,8 @@ export async function lockHolderOf(logDirectory: string): Promise<string | undef
   return undefined
 }
 
-/** Returns undefined if the folder's name or files show that it is not a partition. */
-async function readPartitionFolder(path: string): Promise<PartitionFolder | undefined> {
+/** Returns undefined if the directory's name or files show that it is not a partition. */
+async function readPartitionDirectory(path: string): Promise<PartitionDirectory | undefined> {
   const name = basename(path)
   const parsed = parsePartitionName(name)
   if (parsed === undefined) return undefined
@@ -108,7 +108,7 @@ async function readPartitionFolder(path: string): Promise<PartitionFolder | unde
     const file = segmentFileName(baseOffset, 'log')
     return { path: join(path, file), name: `${name}/${file}`, baseOffset }
   })
-  // A name with a number at its end is common: other folders have it too.
+  // A name with a number at its end is common: other directories have it too.
   const isMetadata = parsed.topic === metadataTopic
   const isKnown = segments.length > 0 || fileNames.length === 0 || isMetadata
   if (!isKnown && !fileNames.some((each) => ownFiles.has(each))) return undefined
