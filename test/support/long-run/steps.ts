@@ -19,6 +19,7 @@ const simulateSeeds = 10
 /** Each seed that the search has found, as the flags of `npm run simulate`. Add it in the commit that fixes its fault. */
 const foundSeeds: readonly string[] = [
   '--failovers --from 13790086',
+  '--failovers --from 17300112',
   '--failovers --threads --from 13791028',
   '--job-ids --from 16400108',
   '--job-ids --from 16400219',

@@ -31,6 +31,8 @@ interface Session {
   isDisconnected: boolean
   /** Its process was seen to be gone, and it wasn't heard from since. */
   isGone: boolean
+  /** Another process has asked to register with its log directory, and it wasn't heard from since. */
+  hasSuccessor: boolean
   /** Crash reports are ignored until this time, because an earlier one was wrong. */
   hintsSuspendedUntilMs: number
   /** It was fenced because two voters missed it, and it wasn't heard from since. */
@@ -66,6 +68,7 @@ export class BrokerSessions {
     session.lastHeardMs = nowMs
     session.isDisconnected = false
     session.isGone = false
+    session.hasSuccessor = false
     session.appliedIndex = Math.max(session.appliedIndex, run.appliedIndex ?? -1)
   }
 
@@ -88,6 +91,16 @@ export class BrokerSessions {
     if (nowMs < session.hintsSuspendedUntilMs) return false
     session.isGone = true
     return true
+  }
+
+  /** The directory of the other process may be a copy, so this ends no session. It only explains why one expires. */
+  successorSeen(run: BrokerRun, nowMs: number): void {
+    this.#sessionOf(run, nowMs).hasSuccessor = true
+  }
+
+  hasSuccessor(run: BrokerRun): boolean {
+    const session = this.#sessions.get(run.brokerId)
+    return session?.brokerEpoch === run.brokerEpoch && session.hasSuccessor
   }
 
   /** Two voters miss the broker. Returns false, ignoring them, if it came back from such a silence in the last minute. */
@@ -162,6 +175,7 @@ export class BrokerSessions {
       lastHeardMs: nowMs,
       isDisconnected: false,
       isGone: false,
+      hasSuccessor: false,
       hintsSuspendedUntilMs: 0,
       isMissed: false,
       witnessesSuspendedUntilMs: 0,

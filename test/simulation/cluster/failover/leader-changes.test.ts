@@ -54,6 +54,16 @@ describe.each([
     expect(causesOfLoss(cluster, victim)).toEqual([cause])
   })
 
+  // The new process asks to register every 500 ms. Either that or the controller's own check finds the session expired.
+  test.each([0, 250])('a leader that restarts unnoticed after %i ms has crashed', async (downMs) => {
+    const cluster = await start(['crash.detection.enable=false'])
+    const [victim] = cluster.followers
+    cluster.host(victim).kill()
+    await cluster.simulation.runFor(downMs)
+    await cluster.restart(victim)
+    expect(causesOfLoss(cluster, victim)).toEqual(['broker-crashed'])
+  })
+
   test.each<[string, string, Fault]>([
     ['leader-crashed', 'broker-crashed', kill],
     ['leader-silent', 'broker-silent', pause],
