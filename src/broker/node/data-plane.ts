@@ -190,7 +190,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     groupSettings,
     authenticators: await parts.openAuthenticators(),
     replicas: service,
-    traffic: replicas.probe.topics,
+    traffic: replicas.metrics.topics,
     voterReach: options.voterReach,
     conditions,
     reachBroker: (id) => reachBroker({ platform, config, security, image: coordination.image }, id),

@@ -1,11 +1,11 @@
 import type { PartitionLog } from '../../storage/log/index.ts'
 import type { TieringStatus } from '../../storage/tiered/index.ts'
+import type { TrafficCounts } from './metrics.ts'
 import type { Partition } from './partition.ts'
-import type { TrafficCounts } from './probe.ts'
 
 /** A broker's replicas, as metrics and the console read them. The members are those of `ReplicaManager`. */
 export interface ReplicaView {
-  readonly probe: {
+  readonly metrics: {
     readonly allTopics: TrafficCounts
     readonly topics: { get(topic: string): TrafficCounts | undefined; keys(): Iterable<string> }
     readonly isrShrinks: number

@@ -12,7 +12,7 @@ import { schemaRegistryListenerName, shortened } from '../../foundation/config/i
 import { pause, type Socket } from '../../foundation/platform/index.ts'
 import type { SchemaRegistryHost } from '../node/index.ts'
 import { RegistryError } from './errors.ts'
-import type { RegistryProbe } from './probe.ts'
+import type { RegistryMetrics } from './metrics.ts'
 
 /** An accepted login is not checked again for this long, unless the SCRAM users change. */
 const maxCachedMs = 60_000
@@ -22,7 +22,7 @@ const maxWaitingChecks = 1000
 /** Finds the user of a request. Passwords and tokens are checked by the SASL mechanisms of the Kafka listeners. */
 export class Logins {
   readonly #host: SchemaRegistryHost
-  readonly #probe: RegistryProbe
+  readonly #metrics: RegistryMetrics
   readonly #credentials: CredentialCheck
   readonly #lines: RepeatedLines
   /** By a keyed hash of the Authorization header, so that no password stays in memory. */
@@ -33,9 +33,9 @@ export class Logins {
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waitingCount = 0
 
-  constructor(host: SchemaRegistryHost, probe: RegistryProbe) {
+  constructor(host: SchemaRegistryHost, metrics: RegistryMetrics) {
     this.#host = host
-    this.#probe = probe
+    this.#metrics = metrics
     this.#credentials = new CredentialCheck(host.authenticators)
     this.#lines = new RepeatedLines(host.platform.clock)
     this.#hashKey = host.platform.random.bytes(32)
@@ -66,7 +66,7 @@ export class Logins {
     if (user !== undefined) return user
     const reason = 'token' in credentials ? 'The token is invalid' : 'The user is unknown or the password is wrong'
     const fields = { address, ...('username' in credentials && { user: shortened(credentials.username) }), reason }
-    this.#probe.failedLogins.value++
+    this.#metrics.failedLogins.value++
     if (this.#lines.admits(JSON.stringify(fields))) this.#host.logger.warn(fields, 'login failed')
     await pause(this.#host.platform.timers, this.#credentials.failureDelayMs)
     throw new RegistryError('unauthorized', reason)

@@ -2,7 +2,7 @@ import { isEveryAddress, RookeryError } from '../../foundation/base/index.ts'
 import { type SchemaRegistryListener, schemaRegistryUrlOf, schemasTopic } from '../../foundation/config/index.ts'
 import { type Listener, NetworkError, type Socket, type Timer } from '../../foundation/platform/index.ts'
 import type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from '../node/index.ts'
-import { RegistryProbe } from './probe.ts'
+import { RegistryMetrics } from './metrics.ts'
 import type { RegistryService } from './service.ts'
 
 /** Requests catch up by themselves. This interval bounds how long a deleted schema is still known here. */
@@ -34,7 +34,7 @@ export async function openSchemaRegistry(host: SchemaRegistryHost): Promise<Sche
 class LazyRegistry implements SchemaRegistry {
   readonly urls: string[] = []
   readonly #host: SchemaRegistryHost
-  readonly #probe: RegistryProbe
+  readonly #metrics: RegistryMetrics
   readonly #listeners: Listener[] = []
   #loading: Promise<RegistryService> | undefined
   #service: RegistryService | undefined
@@ -43,7 +43,7 @@ class LazyRegistry implements SchemaRegistry {
 
   constructor(host: SchemaRegistryHost) {
     this.#host = host
-    this.#probe = new RegistryProbe(host.metrics)
+    this.#metrics = new RegistryMetrics(host.metrics)
   }
 
   async listen(listener: SchemaRegistryListener): Promise<void> {
@@ -76,7 +76,7 @@ class LazyRegistry implements SchemaRegistry {
   }
 
   onRejected(): void {
-    this.#probe.rejectedBatches.value++
+    this.#metrics.rejectedBatches.value++
   }
 
   async request(request: RegistryRequest): ReturnType<SchemaRegistry['request']> {
@@ -116,7 +116,7 @@ class LazyRegistry implements SchemaRegistry {
 
   #load(): Promise<RegistryService> {
     this.#loading ??= import('./service.ts').then(({ RegistryService }) => {
-      this.#service = new RegistryService(this.#host, this.#probe)
+      this.#service = new RegistryService(this.#host, this.#metrics)
       return this.#service
     })
     return this.#loading

@@ -17,7 +17,7 @@ import { auditedChange } from './audited-change.ts'
 import { type Call, type Handler, parseBody, Query, TextBody } from './call.ts'
 import { quoted, RegistryError } from './errors.ts'
 import { Logins } from './logins.ts'
-import type { RegistryProbe } from './probe.ts'
+import type { RegistryMetrics } from './metrics.ts'
 import { routeOf } from './routes.ts'
 import { SocketStream } from './socket-stream.ts'
 import type { SchemaStore } from './store.ts'
@@ -50,7 +50,7 @@ type Parts = Pick<Call, 'work' | 'clusterId'> & { readonly store: SchemaStore }
 /** Turns connections into calls of `routes.ts`. */
 export class RegistryServer {
   readonly #host: SchemaRegistryHost
-  readonly #probe: RegistryProbe
+  readonly #metrics: RegistryMetrics
   readonly #parts: Parts
   readonly #logins: Logins
   readonly #http = createServer({ keepAliveTimeout: keepAliveMs })
@@ -63,11 +63,11 @@ export class RegistryServer {
   #heldBytes = 0
   #unsentBytes = 0
 
-  constructor(host: SchemaRegistryHost, probe: RegistryProbe, parts: Parts) {
+  constructor(host: SchemaRegistryHost, metrics: RegistryMetrics, parts: Parts) {
     this.#host = host
-    this.#probe = probe
+    this.#metrics = metrics
     this.#parts = parts
-    this.#logins = new Logins(host, probe)
+    this.#logins = new Logins(host, metrics)
     limitConnections(this.#http, host.maxConnections)
     this.#http.on('request', (request, response) => {
       const running = this.#handle(request, response).finally(() => this.#running.delete(running))
@@ -154,7 +154,7 @@ export class RegistryServer {
       status = failure.status
       body = JSON.stringify({ error_code: failure.errorCode, message: failure.message })
     }
-    this.#probe.countResponse(status, clock.monotonic() - startMs)
+    this.#metrics.countResponse(status, clock.monotonic() - startMs)
     client.count(clock.monotonic(), 1, 0, typeof body === 'string' ? body.length : 0)
     response.writeHead(status, {
       'content-type': contentTypeFor(request),

@@ -4,7 +4,7 @@ import type { KafkaRecord } from '../../foundation/protocol/index.ts'
 import { createSchemaEngine, frameOf } from '../../foundation/schemas/index.ts'
 import type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from '../node/index.ts'
 import { RegistryError } from './errors.ts'
-import type { RegistryProbe } from './probe.ts'
+import type { RegistryMetrics } from './metrics.ts'
 import { SchemaWork } from './schema-work.ts'
 import { RegistryServer } from './server.ts'
 import { SchemaStore } from './store.ts'
@@ -22,9 +22,9 @@ export class RegistryService {
   readonly #lines: RepeatedLines
   #isClosed = false
 
-  constructor(host: SchemaRegistryHost, probe: RegistryProbe) {
+  constructor(host: SchemaRegistryHost, metrics: RegistryMetrics) {
     this.#host = host
-    this.#store = new SchemaStore(host, probe)
+    this.#store = new SchemaStore(host, metrics)
     const work = new SchemaWork(
       createSchemaEngine(host.platform.offload),
       host.heap.open('schemas'),
@@ -37,7 +37,7 @@ export class RegistryService {
         )
       },
     )
-    this.#server = new RegistryServer(host, probe, { store: this.#store, work, clusterId: host.clusterId })
+    this.#server = new RegistryServer(host, metrics, { store: this.#store, work, clusterId: host.clusterId })
     this.#lines = new RepeatedLines(host.platform.clock)
   }
 

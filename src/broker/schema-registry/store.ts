@@ -17,7 +17,7 @@ import { SchemaState, type SchemasRecord } from '../../foundation/schemas/topic/
 import type { SchemaRegistryHost } from '../node/index.ts'
 import { brokerClientOptions } from '../node/index.ts'
 import { RegistryError } from './errors.ts'
-import type { RegistryProbe } from './probe.ts'
+import type { RegistryMetrics } from './metrics.ts'
 import { confirmLeader, prepareTopic, TransientError } from './store-topic.ts'
 
 const topicPartition = { topic: schemasTopic, partition: 0 }
@@ -65,7 +65,7 @@ interface SentBatch {
 /** This broker's copy of `_schemas`, and the way to change the topic. Failures are `RegistryError`s. */
 export class SchemaStore {
   readonly #host: SchemaRegistryHost
-  readonly #probe: RegistryProbe
+  readonly #metrics: RegistryMetrics
   /** Two clients, because a write that waits for followers would hold up the reads on its connection. */
   readonly #clients: Partial<Record<'reader' | 'writer', Cluster>> = {}
   readonly #sent = new Set<SentBatch>()
@@ -82,9 +82,9 @@ export class SchemaStore {
   #writeCount = 0
   #isClosed = false
 
-  constructor(host: SchemaRegistryHost, probe: RegistryProbe) {
+  constructor(host: SchemaRegistryHost, metrics: RegistryMetrics) {
     this.#host = host
-    this.#probe = probe
+    this.#metrics = metrics
     this.#account = host.heap.open('schemas')
   }
 
@@ -182,7 +182,7 @@ export class SchemaStore {
     const records = buildBatch({ records: batch.map(({ key, value }) => ({ timestamp, key, value })) })
     const outcome = await appendIfEndsAt(await this.#client('writer'), topicPartition, offset, records)
     if (outcome.ok) return
-    this.#probe.writeConflicts.value++
+    this.#metrics.writeConflicts.value++
     throw new WriteConflict(`The log ends at offset ${outcome.logEndOffset}, and is committed up to ${offset}`)
   }
 
@@ -193,8 +193,8 @@ export class SchemaStore {
         this.#reading = undefined
       })
       this.#reading.then(
-        () => (this.#probe.upToDate.value = 1),
-        () => (this.#probe.upToDate.value = 0),
+        () => (this.#metrics.upToDate.value = 1),
+        () => (this.#metrics.upToDate.value = 0),
       )
       return this.#reading
     }
@@ -278,9 +278,9 @@ export class SchemaStore {
   #report(): void {
     this.#account.set(this.state.sizeBytes)
     const { subjects, versions, ids } = this.state.counts
-    this.#probe.subjects.value = subjects
-    this.#probe.versions.value = versions
-    this.#probe.schemas.value = ids
+    this.#metrics.subjects.value = subjects
+    this.#metrics.versions.value = versions
+    this.#metrics.schemas.value = ids
   }
 
   /** Each role has one call at a time. */

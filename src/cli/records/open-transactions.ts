@@ -1,5 +1,5 @@
 /** Tells a reader of committed records why it gets no more of them. */
-import { type Cluster, latest, probeOffsets } from '../../client/engine/index.ts'
+import { type Cluster, latest, tryListOffsets } from '../../client/engine/index.ts'
 import { partitionName, RookeryError, someOf, type TopicPartition } from '../../foundation/base/index.ts'
 import type { Timer } from '../../foundation/platform/index.ts'
 import { note } from '../terminal/output.ts'
@@ -30,8 +30,8 @@ export class OpenTransactions {
       }
     }
     // In this order, a record that arrives between the two responses is not mistaken for an open transaction.
-    const ends = await probeOffsets(this.#cluster, topicPartitions, latest, 0)
-    const stableEnds = await probeOffsets(this.#cluster, topicPartitions, latest)
+    const ends = await tryListOffsets(this.#cluster, topicPartitions, latest, 0)
+    const stableEnds = await tryListOffsets(this.#cluster, topicPartitions, latest)
     return topicPartitions.flatMap((topicPartition) => {
       const name = partitionName(topicPartition)
       const [end, stableEnd] = [ends.get(name), stableEnds.get(name)]

@@ -5,7 +5,7 @@ import { ClientError } from './client-error.ts'
 import type { Cluster } from './cluster.ts'
 import { type GroupConsumerOptions, positionAt, type Start, type Subscription } from './consumer/index.ts'
 import { describeMembership } from './membership.ts'
-import { earliest, latest, probeOffsets } from './offsets.ts'
+import { earliest, latest, tryListOffsets } from './offsets.ts'
 
 export interface StartOptions {
   readonly group: string
@@ -98,7 +98,7 @@ async function notedStarts(
   )
   const skipping = () => fresh.filter((topicPartition) => (ends.get(partitionName(topicPartition)) ?? 0) !== 0)
   // Retention may have emptied a partition, which leaves nothing to skip.
-  for (const [name, first] of await probeOffsets(cluster, skipping(), earliest)) {
+  for (const [name, first] of await tryListOffsets(cluster, skipping(), earliest)) {
     if (typeof first === 'number' && first === ends.get(name)) ends.delete(name)
   }
   if (skipping().length === 0) return { known: starts }
@@ -116,7 +116,7 @@ async function notedStarts(
   // In a large cluster the members look for new partitions less often than this waits.
   const { refreshMs } = subscription
   if (isRunning && refreshMs > maxMemberWaitMs / 2) {
-    const firsts = await probeOffsets(cluster, skipping(), BigInt(calledAtMs - refreshMs - maxMemberWaitMs))
+    const firsts = await tryListOffsets(cluster, skipping(), BigInt(calledAtMs - refreshMs - maxMemberWaitMs))
     for (const [name, first] of firsts) if (first === 0) starts.delete(name)
   }
   const withRecords = new Set(skipping().map((topicPartition) => partitionName(topicPartition)))
@@ -158,7 +158,7 @@ async function endsOf(cluster: Cluster, topicPartitions: readonly TopicPartition
   const ends = new Map<string, unknown>()
   for (let left = topicPartitions; ; await pause(timers, pollMs, { keepsAlive: true })) {
     caller.throwIfAborted()
-    const results = await probeOffsets(cluster, left, latest)
+    const results = await tryListOffsets(cluster, left, latest)
     for (const name of left.map((topicPartition) => partitionName(topicPartition))) {
       if (results.has(name)) ends.set(name, results.get(name))
       else ends.delete(name)

@@ -198,7 +198,7 @@ export {
   latest,
   listOffsets,
   type OffsetResult,
-  probeOffsets,
+  tryListOffsets,
 } from './offsets.ts'
 export {
   check,

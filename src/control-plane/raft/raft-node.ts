@@ -34,6 +34,7 @@ import {
   type Voter,
 } from './core/types.ts'
 import { ElectionLog } from './election-log.ts'
+import { RaftMetrics } from './metrics.ts'
 import type {
   Leadership,
   MemberState,
@@ -46,7 +47,6 @@ import type {
   RaftState,
   TransferResult,
 } from './node-types.ts'
-import { RaftProbe } from './probe.ts'
 import { SlowWrite, type WriteStall } from './slow-write.ts'
 import { RaftStorageError } from './storage/errors.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
@@ -80,7 +80,7 @@ export class RaftNode {
   readonly #warnedMs = new Map<NodeId, number>()
   readonly #logger: RaftLogger
   readonly #electionLog: ElectionLog
-  readonly #probe: RaftProbe | undefined
+  readonly #metrics: RaftMetrics | undefined
   readonly #tickMs: number
   readonly #keptEntries: number | undefined
 
@@ -133,7 +133,7 @@ export class RaftNode {
       partialSnapshot,
       random: platform.random,
     })
-    this.#probe = options.metrics && new RaftProbe(options.metrics, this.#core, platform.clock)
+    this.#metrics = options.metrics && new RaftMetrics(options.metrics, this.#core, platform.clock)
     this.#slowWrite = new SlowWrite({
       core: this.#core,
       tickMs,
@@ -490,7 +490,7 @@ export class RaftNode {
           this.#driveHandover()
           return
         }
-        this.#probe?.onReady(ready)
+        this.#metrics?.onReady(ready)
         if (ready.sendsFirst) this.#send(ready)
         if (ready.mustSync || ready.snapshotChunks.length > 0) {
           this.#slowWrite.begin(ready)
@@ -560,7 +560,7 @@ export class RaftNode {
     }
     if (ready.committedEntries.length > 0) this.#deliver(ready.committedEntries)
     this.#core.advance()
-    this.#probe?.onAdvance()
+    this.#metrics?.onAdvance()
   }
 
   #send({ messages }: Ready): void {

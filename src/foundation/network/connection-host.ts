@@ -1,6 +1,6 @@
 import type { Timers } from '../platform/index.ts'
 import type { FramePool } from './frame-pool.ts'
-import type { NetworkProbe } from './probe.ts'
+import type { NetworkMetrics } from './metrics.ts'
 import type { RequestHandler } from './request-handler.ts'
 import type { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
@@ -18,6 +18,6 @@ export interface ConnectionHost {
   readonly scheduler: LoopScheduler
   readonly appendWindow: AppendWindow
   readonly timers: Timers
-  readonly probe: NetworkProbe
+  readonly metrics: NetworkMetrics
   monotonic(): number
 }

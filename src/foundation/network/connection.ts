@@ -4,7 +4,7 @@ import { Admission, type QueuedWait } from './admission.ts'
 import type { ConnectionHost } from './connection-host.ts'
 import type { HandshakeQueue } from './handshake-queue.ts'
 import { InFlight, isRefusal, Request } from './in-flight.ts'
-import type { ListenerProbe } from './probe.ts'
+import type { ListenerMetrics } from './metrics.ts'
 import {
   type CloseResult,
   type ConnectionFacts,
@@ -66,7 +66,7 @@ export class Connection implements ConnectionFacts {
   readonly #host: ConnectionOwner
   readonly #socket: Socket
   readonly #entrance: Entrance
-  readonly #probe: ListenerProbe
+  readonly #metrics: ListenerMetrics
   /** Undefined during the TLS handshake, when no data arrives. */
   #conversation: Conversation | undefined
   /** The handshake's time limit, or its place in the queue. */
@@ -92,7 +92,7 @@ export class Connection implements ConnectionFacts {
     this.#host = host
     this.#socket = socket
     this.#entrance = entrance
-    this.#probe = host.probe.listener(entrance.name)
+    this.#metrics = host.metrics.listener(entrance.name)
     this.listenerName = entrance.name
     this.remoteAddress = socket.remoteAddress
     this.localAddress = socket.localAddress
@@ -104,7 +104,14 @@ export class Connection implements ConnectionFacts {
     const loop = host.scheduler.open(socket.remoteAddress)
     const intake = new RequestIntake(host, socket, this.#protocolAdvice, this.#onWaitOver)
     const inFlight = new InFlight(host, intake.memory, memory)
-    const writer = new ResponseWriter({ host, socket, probe: this.#probe, loop, memory, onWritten: this.#onWritten })
+    const writer = new ResponseWriter({
+      host,
+      socket,
+      metrics: this.#metrics,
+      loop,
+      memory,
+      onWritten: this.#onWritten,
+    })
     this.#admission = new Admission({ host, loop, intake, inFlight, writer, memory, onWaitOver: this.#onWaitOver })
     this.#responses = memory
     this.loop = loop
@@ -283,7 +290,7 @@ export class Connection implements ConnectionFacts {
     if (this.#state !== 'open') return
     const nowMs = this.#host.monotonic()
     this.#lastActiveMs = nowMs
-    this.#probe.bytesIn.value += chunk.length
+    this.#metrics.bytesIn.value += chunk.length
     this.#intake.push(chunk, nowMs)
     this.#work()
     this.#intake.keepRest()

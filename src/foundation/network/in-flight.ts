@@ -1,6 +1,6 @@
 import { assert, byteLengthOf } from '../base/index.ts'
 import type { ConnectionHost } from './connection-host.ts'
-import type { RequestTimes } from './probe.ts'
+import type { RequestTimes } from './metrics.ts'
 import type { CloseResult, RequestResult } from './request-handler.ts'
 import type { RequestAccount, Reservation } from './request-memory.ts'
 import type { ResponseAccount } from './response-memory.ts'

@@ -18,7 +18,7 @@
  *   shortage-watch.ts    logs a shortage and closes stalled peers
  *   memory-budget.ts     bytes counted against a limit
  *   scheduling/          `LoopScheduler`: shares the event loop's time among clients, and reports their use
- *   probe.ts             metrics
+ *   metrics.ts           metrics
  *   kafka-client.ts      `KafkaClient`: an outbound connection
  *   client-authentication.ts  its SASL login
  *

@@ -1,7 +1,7 @@
 import type { Socket } from '../platform/index.ts'
 import type { ConnectionHost } from './connection-host.ts'
 import { isRefusal, type Request, releaseOf } from './in-flight.ts'
-import type { ListenerProbe } from './probe.ts'
+import type { ListenerMetrics } from './metrics.ts'
 import type { ResponseAccount } from './response-memory.ts'
 import type { LoopClient } from './scheduling/loop-client.ts'
 
@@ -13,7 +13,7 @@ const maxJoinedBytes = 8 * 1024
 interface ResponseWriterParts {
   readonly host: ConnectionHost
   readonly socket: Socket
-  readonly probe: ListenerProbe
+  readonly metrics: ListenerMetrics
   readonly loop: LoopClient
   readonly memory: ResponseAccount
   readonly onWritten: (nowMs: number) => void
@@ -87,11 +87,11 @@ export class ResponseWriter {
   }
 
   #onSent(requests: readonly Request[], bytes: number, beganMs: number): void {
-    const { host, probe, memory, onWritten } = this.#parts
+    const { host, metrics, memory, onWritten } = this.#parts
     const nowMs = host.monotonic()
     this.#unwritten -= requests.length
     this.#checkedQueuedBytes = -1
-    probe.bytesOut.value += bytes
+    metrics.bytesOut.value += bytes
     host.responses.noteWrite(memory, nowMs - beganMs)
     this.#finish(requests, bytes, beganMs, nowMs)
     onWritten(nowMs)
@@ -104,9 +104,9 @@ export class ResponseWriter {
       const request = requests[i]!
       const { response = 'none', respondedMs } = request
       releaseOf(response)?.()
-      if (response === 'none') host.probe.recordRequest(request, respondedMs, respondedMs)
+      if (response === 'none') host.metrics.recordRequest(request, respondedMs, respondedMs)
       else if (!isRefusal(response)) {
-        host.probe.recordRequest(request, beganMs, endedMs)
+        host.metrics.recordRequest(request, beganMs, endedMs)
         // A request that has waited is in the old generation, and would keep its response alive until a full collection.
         request.response = 'none'
       }

@@ -5,7 +5,7 @@
  * `Logger` is what every part takes; `createLogger` makes it of pino, `silentLogger` is for embedding and tests.
  * `LogLevels` filters a logger by levels that change at run time.
  * `AuditLog` writes the lines that say who changed what.
- * `Metrics` holds counters, gauges and histograms by name; a part's `probe.ts` asks for its own once and then only
+ * `Metrics` holds counters, gauges and histograms by name; a part's `metrics.ts` asks for its own once and then only
  * changes numbers. `http/metrics/` publishes them.
  *
  * Invariants:
@@ -36,5 +36,5 @@ export {
   type Threshold,
   thresholds,
 } from './logger.ts'
-export { probeLoopDelay } from './loop-delay.ts'
+export { measureLoopDelay } from './loop-delay.ts'
 export { type Counter, type Gauge, Metrics, type MetricValues } from './metrics.ts'

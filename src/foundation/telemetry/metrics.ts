@@ -23,7 +23,7 @@ type Metric =
 
 /**
  * The metrics of one node by name. Names are Kafka's where Kafka has one (`BytesInPerSec`, `UnderReplicatedPartitions`,
- * with what distinguishes it behind a comma: `BytesInPerSec,topic=orders`). A part keeps what it gets here in its probe
+ * with what distinguishes it behind a comma: `BytesInPerSec,topic=orders`). A part keeps what it gets here
  * and changes the numbers; asking twice for a name gives the same one.
  */
 export class Metrics {

@@ -5,7 +5,7 @@
  * Every change of an offset is a record in the group's partition of `__consumer_offsets`. So a snapshot notes a mark for each
  * of those partitions, before it fetches their groups. While a mark stays the same, so do the groups' offsets.
  */
-import { type Cluster, featuresOf, type GroupListing, latest, probeOffsets } from '../../client/engine/index.ts'
+import { type Cluster, featuresOf, type GroupListing, latest, tryListOffsets } from '../../client/engine/index.ts'
 import { partitionName } from '../../foundation/base/index.ts'
 import { offsetsTopic, partitionFor } from '../../foundation/config/index.ts'
 import { crc32c } from '../../foundation/protocol/index.ts'
@@ -37,7 +37,7 @@ export async function readGroupMarks(
   if (partitions.length === 0) return []
   const logs = partitions.map((_, partition) => ({ topic: offsetsTopic, partition }))
   const epochs = logs.map((log) => source.leaderEpochOf(log))
-  const ends = await probeOffsets(source, logs, latest, 0)
+  const ends = await tryListOffsets(source, logs, latest, 0)
   const groups = Map.groupBy(listing, ({ groupId }) => partitionFor(groupId, logs.length))
   const ofTopics = checksumOf([topicId, topics.map((topic) => [topic.topicId, topic.partitionCount])])
   return logs.map((log, partition) => {

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../client/engine/index.ts'
-import { connectionFaultText, latest, probeOffsets } from '../../client/engine/index.ts'
+import { connectionFaultText, latest, tryListOffsets } from '../../client/engine/index.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import { isTransient } from './errors.ts'
@@ -15,7 +15,7 @@ export async function endOffsets(
   isolationLevel: 0 | 1 = 0,
 ): Promise<ReadonlyMap<string, Offset>> {
   return await cluster.retrying(async () => {
-    const results = await probeOffsets(cluster, topicPartitions, latest, isolationLevel)
+    const results = await tryListOffsets(cluster, topicPartitions, latest, isolationLevel)
     const ends = new Map<string, Offset>()
     for (const topicPartition of topicPartitions) {
       const result = results.get(partitionName(topicPartition)) ?? (await cluster.unknownTopic(topicPartition.topic))
@@ -31,10 +31,10 @@ export async function reachableEndOffsets(
   cluster: Cluster,
   topicPartitions: readonly TopicPartition[],
 ): Promise<{ ends: ReadonlyMap<string, Offset>; failures: ReadonlyMap<string, string> }> {
-  let results: Awaited<ReturnType<typeof probeOffsets>> | undefined
+  let results: Awaited<ReturnType<typeof tryListOffsets>> | undefined
   try {
     await cluster.retrying(async () => {
-      results = await probeOffsets(cluster, topicPartitions, latest, 0)
+      results = await tryListOffsets(cluster, topicPartitions, latest, 0)
       for (const result of results.values()) if (isTransient(result)) throw result
     })
   } catch (error) {
@@ -65,9 +65,9 @@ export async function awaitOpenTransactions(
 ): Promise<readonly TopicPartition[]> {
   const { clock, timers } = cluster.platform
   const endMs = clock.monotonic() + cluster.timeoutMs
-  const ends = await probeOffsets(cluster, topicPartitions, latest, 0)
+  const ends = await tryListOffsets(cluster, topicPartitions, latest, 0)
   for (let open = topicPartitions; ; await pause(timers, pollMs, { keepsAlive: true })) {
-    const stable = await probeOffsets(cluster, open, latest, 1)
+    const stable = await tryListOffsets(cluster, open, latest, 1)
     open = open.filter((each) => {
       const [stableOffset, endOffset] = [stable.get(partitionName(each)), ends.get(partitionName(each))]
       return typeof stableOffset === 'number' && typeof endOffset === 'number' && stableOffset < endOffset

@@ -5,8 +5,8 @@ import {
   earliest,
   latest,
   type OffsetResult,
-  probeOffsets,
   RequestRefusedError,
+  tryListOffsets,
   UnknownTopicError,
 } from '../../client/engine/index.ts'
 import {
@@ -80,8 +80,8 @@ export async function findResumePoints(
 ): Promise<ReadonlyMap<string, ResumePoint | Stop | Error>> {
   // The sink first: the source's end is then never below a position that was copied from it.
   const positions = await sink.locate(topicPartitions)
-  const starts = await probeOffsets(source, topicPartitions, earliest, 0)
-  const ends = await probeOffsets(source, topicPartitions, latest, 0)
+  const starts = await tryListOffsets(source, topicPartitions, earliest, 0)
+  const ends = await tryListOffsets(source, topicPartitions, latest, 0)
   const firstsSince = await offsetsSince(source, topicPartitions)
   const found = new Map<string, ResumePoint | Stop | Error>()
   await forEachBounded(topicPartitions, maxConcurrentComparisons, async (topicPartition) => {
@@ -127,7 +127,7 @@ async function confirmedEndOffset(source: Cluster, { topic, partition }: TopicPa
   if (newest?.leaderId !== (await source.leaderIdOf(topic, partition))) {
     throw new RequestRefusedError(`End offset of ${name}`, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
-  return known(await probeOffsets(source, [{ topic, partition }], latest, 0), name)
+  return known(await tryListOffsets(source, [{ topic, partition }], latest, 0), name)
 }
 
 async function offsetsSince(
@@ -137,7 +137,7 @@ async function offsetsSince(
   const results = new Map<string, OffsetResult>()
   for (const [sinceMs, own] of Map.groupBy(topicPartitions, ({ of }) => of.sinceMs)) {
     if (sinceMs === undefined) continue
-    for (const [name, result] of await probeOffsets(source, own, BigInt(sinceMs), 0)) results.set(name, result)
+    for (const [name, result] of await tryListOffsets(source, own, BigInt(sinceMs), 0)) results.set(name, result)
   }
   return results
 }

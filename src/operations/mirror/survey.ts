@@ -1,6 +1,6 @@
 /** The findings that `mirror check` and `mirror status` share. It only reads. */
 
-import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/engine/index.ts'
+import { type Cluster, describeLogDirs, readBrokerSettings, tryListOffsets } from '../../client/engine/index.ts'
 import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../foundation/base/index.ts'
 import { isTieredTopic } from '../../foundation/config/index.ts'
 import { apis } from '../../foundation/protocol/index.ts'
@@ -140,7 +140,7 @@ export async function expiredCopyFindings(
     )
     if (cut.length === 0) continue
     const sinceMs = retentionMs < 0 ? 0 : Math.max(0, source.platform.clock.now() - retentionMs + expiryMarginMs)
-    const firsts = await source.retrying(() => probeOffsets(source, cut, BigInt(Math.floor(sinceMs)), 0))
+    const firsts = await source.retrying(() => tryListOffsets(source, cut, BigInt(Math.floor(sinceMs)), 0))
     for (const topicPartition of cut) {
       const [first, { from }] = [firsts.get(partitionName(topicPartition)), ours(topicPartition)]
       if (typeof first !== 'number' || first < 0 || first >= from) continue

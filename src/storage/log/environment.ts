@@ -13,7 +13,7 @@ import type { SyncNotes } from './integrity/sync-notes.ts'
 import type { JournalLimits } from './journal/limits.ts'
 import type { WriteBehind } from './journal/write-behind.ts'
 import type { LogShare } from './log-share.ts'
-import type { LogProbe } from './probe.ts'
+import type { LogMetrics } from './metrics.ts'
 import type { ProducerMemory } from './producers/producer-memory.ts'
 import type { TailCache } from './reads/tail-cache.ts'
 import type { DeletionJudge } from './removal/removal.ts'
@@ -27,7 +27,7 @@ import type { Refused } from './types.ts'
 export interface LogEnvironment {
   readonly platform: Platform
   readonly logger: Logger
-  readonly probe: LogProbe
+  readonly metrics: LogMetrics
   readonly heap: HeapBudget
   readonly scheduler: FlushScheduler
   /** The scheduler of a log directory's disk. */

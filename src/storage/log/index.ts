@@ -142,13 +142,13 @@ export type {
   LogSpec,
   MoveResult,
 } from './manager-types.ts'
+export { type RecoveryProgress, recoveryProgress } from './metrics.ts'
 export {
   type LogManagerOptions,
   type LogManagerSettings,
   openLogManager,
 } from './open-log-manager.ts'
 export { cutRecordsDirectory, isStrayName } from './own-files.ts'
-export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { AbortedRanges } from './producers/aborted-ranges.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producers/producer-snapshot.ts'
 export { RefusedProducers } from './producers/refused-producers.ts'

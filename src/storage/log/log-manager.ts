@@ -463,7 +463,7 @@ export class DirectoryLogManager implements LogManager {
   #countOffline(): void {
     const offline = this.#directories.filter((directory) => !directory.isOnline)
     this.#integrity.countDamaged()
-    this.#environment.probe.offlineDirectories.value = this.#claims.unopened.size + offline.length
+    this.#environment.metrics.offlineDirectories.value = this.#claims.unopened.size + offline.length
   }
 
   /** Never rejects: a directory that keeps failing must not keep the others offline. */

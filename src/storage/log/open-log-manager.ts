@@ -14,7 +14,7 @@ import { WriteBehind } from './journal/write-behind.ts'
 import { DirectoryLogManager } from './log-manager.ts'
 import type { LogShare } from './log-share.ts'
 import type { LogManager } from './manager-types.ts'
-import { LogProbe } from './probe.ts'
+import { LogMetrics } from './metrics.ts'
 import { ProducerMemory } from './producers/producer-memory.ts'
 import { TailCache } from './reads/tail-cache.ts'
 import { HandlePool } from './segments/handle-pool.ts'
@@ -97,7 +97,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
   const settings = { ...defaultSettingsFor(share?.count ?? 1), ...options.settings }
   const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes, mayGetSharedMemory: share !== undefined })
   const heap = options.heap ?? new HeapBudget(platform)
-  const probe = new LogProbe(options.metrics)
+  const metrics = new LogMetrics(options.metrics)
   const scheduler = options.scheduler ?? new FlushScheduler({ maxConcurrent: defaultConcurrentSyncs })
   const { index: thread = 0, count: threadCount = 1 } = share ?? {}
   const journalLimits = { ...defaultJournalLimits, ...settings.journal }
@@ -106,7 +106,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
       const tally = new DiskTally(options.diskTable && { table: options.diskTable, directory, thread, threadCount })
       const disk = new DiskScheduler({
         platform,
-        probe,
+        metrics,
         tally,
         journalMode: config.values.logJournalMode,
         directSyncBytes: journalLimits.directSyncBytes,
@@ -115,7 +115,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
       return [resolve(path), disk]
     }),
   )
-  probe.watchRoutes(Array.from(disks.values(), ({ route }) => route))
+  metrics.watchRoutes(Array.from(disks.values(), ({ route }) => route))
   const environment: LogEnvironment = {
     platform,
     logger,
@@ -123,7 +123,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     diskOf: (directory) => disks.get(directory)!,
     pageCache: new PageCache(platform, threadCount),
     heap,
-    probe,
+    metrics,
     handles: options.handles ?? new HandlePool(platform.files, { maxOpen: settings.maxOpenFiles }),
     buffers: new ReadBuffers({ maxIdleBytes: settings.readBufferBytes }),
     tailCache,
@@ -133,7 +133,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     maxCompactedBytes: settings.maxCompactedBytes,
     indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),
     producers: new ProducerMemory(
-      { clock: platform.clock, timers: platform.timers, heap, logger, probe },
+      { clock: platform.clock, timers: platform.timers, heap, logger, metrics },
       config.values,
     ),
     recordValidator: options.recordValidator,

@@ -71,11 +71,11 @@ export class Downloads {
   }
 
   async #get(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer> {
-    const { store, fetchThrottle, probe } = this.#environment
+    const { store, fetchThrottle, metrics } = this.#environment
     if (range !== undefined) await fetchThrottle.take(range.end - range.start)
     const bytes = await store.get(key, range)
     if (bytes === undefined) throw new MissingObjectError(`${key} is missing from ${store.url}`, { isDamage: false })
-    probe.onFetch(this.#topic, bytes.length)
+    metrics.onFetch(this.#topic, bytes.length)
     return bytes
   }
 
@@ -87,7 +87,7 @@ export class Downloads {
     } catch (cause) {
       const error = cause instanceof RemoteStorageError ? cause : storeError(`${key} cannot be read: ${cause}`)
       if (error.isDamage) this.#environment.tables.forget(key)
-      this.#environment.probe.onFetchError(this.#topic)
+      this.#environment.metrics.onFetchError(this.#topic)
       this.#listener.onDownloadFailed(error, isStale(error))
       throw error
     }

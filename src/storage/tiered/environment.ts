@@ -2,7 +2,7 @@ import type { Slots } from '../../foundation/base/index.ts'
 import type { ByteLimiter, HeapBudget, Platform } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import type { DownloadCache } from './download-cache.ts'
-import type { TieredProbe, TieredSettings } from './service.ts'
+import type { TieredMetrics, TieredSettings } from './service.ts'
 import type { SliceTable } from './slice-file.ts'
 import type { StoreMarker } from './store-marker.ts'
 import type { TimedStore } from './timed-store.ts'
@@ -25,7 +25,7 @@ export interface TieredEnvironment {
   readonly settings: TieredSettings
   readonly sliceBytes: number
   readonly blockBytes: number
-  readonly probe: TieredProbe
+  readonly metrics: TieredMetrics
   readonly logger: Logger
   readonly heap?: HeapBudget | undefined
   /** Tables have their own cache: a block that waits for room must not push out the table that it needs. */

@@ -230,14 +230,14 @@ export class Expiry {
   }
 
   async #counted(call: () => Promise<void>): Promise<void> {
-    const { chores, probe } = this.#environment
+    const { chores, metrics } = this.#environment
     try {
       await chores.run(call)
     } catch (error) {
-      probe.onDeleteError(this.#replica.log.topic)
+      metrics.onDeleteError(this.#replica.log.topic)
       throw error
     }
-    probe.onDelete(this.#replica.log.topic)
+    metrics.onDelete(this.#replica.log.topic)
   }
 }
 

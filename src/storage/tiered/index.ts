@@ -35,8 +35,8 @@
 export { PartitionKeys, rootOf } from './keys.ts'
 export type {
   TieredLog,
+  TieredMetrics,
   TieredPartition,
-  TieredProbe,
   TieredReplica,
   TieredSettings,
   TieredStorage,

@@ -20,7 +20,7 @@ export interface TieredSettings {
 }
 
 /** Called for each upload, download and deletion of a topic's objects. */
-export interface TieredProbe {
+export interface TieredMetrics {
   onCopy(topic: string, sizeBytes: number): void
   onCopyError(topic: string): void
   onFetch(topic: string, sizeBytes: number): void

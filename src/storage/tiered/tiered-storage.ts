@@ -6,7 +6,7 @@ import { DownloadCache } from './download-cache.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { storeError } from './errors.ts'
 import { rootOf } from './keys.ts'
-import type { TieredPartition, TieredProbe, TieredSettings, TieredStorage } from './service.ts'
+import type { TieredMetrics, TieredPartition, TieredSettings, TieredStorage } from './service.ts'
 import { maxSliceBytes } from './slices/index.ts'
 import { StoreMarker } from './store-marker.ts'
 import { TimedStore } from './timed-store.ts'
@@ -20,20 +20,20 @@ export interface TieredStorageOptions {
   readonly store: ObjectStore
   readonly clusterId: string
   readonly settings: TieredSettings
-  readonly probe: TieredProbe
+  readonly metrics: TieredMetrics
   readonly logger: Logger
   readonly heap?: TieredEnvironment['heap']
 }
 
 /** Creates the tiered storage of one thread. */
 export function createTieredStorage(options: TieredStorageOptions): TieredStorage {
-  const { platform, settings, probe, logger, heap } = options
+  const { platform, settings, metrics, logger, heap } = options
   const { sliceBytes = maxSliceBytes, blockBytes = mebibyte, cacheBytes = 32 * mebibyte } = settings
   const store = new TimedStore(options.store, platform.timers)
   const root = rootOf(options.clusterId)
   const marker = new StoreMarker(store, root, () => settings.storeId)
   const environment: TieredEnvironment = {
-    ...{ platform, settings, probe, logger, heap, sliceBytes, blockBytes },
+    ...{ platform, settings, metrics, logger, heap, sliceBytes, blockBytes },
     store,
     root,
     marker,

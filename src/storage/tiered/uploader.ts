@@ -188,7 +188,7 @@ export class Uploader {
   }
 
   async #put(object: PartitionObject, chunks: readonly Buffer[]): Promise<void> {
-    const { store, marker, probe } = this.#environment
+    const { store, marker, metrics } = this.#environment
     const { topic } = this.#replica.log
     const mark = object.kind === 'slice' && ({ kind: 'abandoned', slice: object } as const)
     try {
@@ -198,10 +198,10 @@ export class Uploader {
       if (mark && this.#catalog.has(mark)) await store.delete(this.#catalog.keys.keyOf(mark))
       await marker.check()
     } catch (error) {
-      probe.onCopyError(topic)
+      metrics.onCopyError(topic)
       throw error
     }
-    probe.onCopy(
+    metrics.onCopy(
       topic,
       chunks.reduce((sum, { length }) => sum + length, 0),
     )

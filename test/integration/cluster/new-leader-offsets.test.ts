@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { openConsole } from '../../../src/broker/http/index.ts'
 import { raftStorageOnDisk } from '../../../src/broker/node/index.ts'
-import { Cluster, latest, listOffsets, probeOffsets } from '../../../src/client/engine/index.ts'
+import { Cluster, latest, listOffsets, tryListOffsets } from '../../../src/client/engine/index.ts'
 import { createHaltingPlatform } from '../../../src/embedding/halting-platform.ts'
 import { parseConfig } from '../../../src/foundation/config/index.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
@@ -112,7 +112,7 @@ test('a new leader reports no latest offset to clients or metrics until its paus
   const ends = listOffsets(cluster, topicPartitions, latest)
   // The console probes, which gives an error for each partition after a while.
   const notAvailable = { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
-  expect([...(await probeOffsets(cluster, topicPartitions, latest)).values()]).toMatchObject([
+  expect([...(await tryListOffsets(cluster, topicPartitions, latest)).values()]).toMatchObject([
     notAvailable,
     notAvailable,
   ])

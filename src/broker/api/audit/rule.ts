@@ -8,7 +8,7 @@ import {
 } from '../../../foundation/protocol/index.ts'
 import { type Actor, type Change, consoleUserOf } from '../../../foundation/telemetry/index.ts'
 import type { RequestContext, ServedApi } from '../api.ts'
-import { errorCountsOf } from '../probe.ts'
+import { errorCountsOf } from '../metrics.ts'
 
 /** A change that a request asked for, with the code that it got. Undefined if the response does not have it. */
 export type Attempt = Omit<Change, 'outcome'> & { readonly errorCode: number | undefined }

@@ -38,8 +38,8 @@ import type { Group } from './group.ts'
 import { GroupMachine } from './group-machine.ts'
 import { listFilterOf } from './list-filter.ts'
 import { type MemberConnection, MemberConnections, type Sender } from './member-connections.ts'
+import { GroupMetrics } from './metrics.ts'
 import { type DeletedTopic, MissedDeletions, type OffsetRemoval, TopicDeletion } from './offset-rules.ts'
-import { GroupProbe } from './probe.ts'
 import { type GroupRecord, groupRecordCodec } from './records.ts'
 import { noShareState, ShareGroupCoordinator, type ShareGroupOptions } from './share/share-group-coordinator.ts'
 import type { EndOffsets } from './share/types.ts'
@@ -129,7 +129,7 @@ export class GroupCoordinator {
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
     this.#deletionPacer = new Pacer(options.platform)
-    const probe = new GroupProbe(options.metrics)
+    const metrics = new GroupMetrics(options.metrics)
     const { config, store, platform, ruleTime, logger, writeTimeoutMs, onChange, wasDeleted } = options
     this.shareGroups = new ShareGroupCoordinator(options.share ?? noShareState, {
       platform,
@@ -156,7 +156,7 @@ export class GroupCoordinator {
       logger,
       codec: groupRecordCodec,
       heap: options.heap && { budget: options.heap, kind: 'groups' },
-      createMachine: () => new GroupMachine(config, options.context, probe),
+      createMachine: () => new GroupMachine(config, options.context, metrics),
       writeTimeoutMs,
       onChange,
       onLoaded: (partition) => {

@@ -13,8 +13,8 @@ import { Effects, type GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupTable } from './group-table.ts'
 import type { ListFilter } from './list-filter.ts'
+import type { GroupMetrics } from './metrics.ts'
 import { OffsetRules } from './offset-rules.ts'
-import type { GroupProbe } from './probe.ts'
 import type { GroupMetadataRecord, GroupRecord, OffsetRecord } from './records.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { ShareMembers } from './share/share-members.ts'
@@ -48,14 +48,14 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer>, Memb
   /** Loaded groups whose sessions have not begun yet. */
   #unarmed: Iterator<Group> | undefined
 
-  constructor(config: GroupConfig, context: GroupContext = classicOnly, probe?: GroupProbe) {
-    this.members = new ClassicGroups(config, this.#groups, probe)
+  constructor(config: GroupConfig, context: GroupContext = classicOnly, metrics?: GroupMetrics) {
+    this.members = new ClassicGroups(config, this.#groups, metrics)
     this.shareMembers = new ShareMembers(this.#groups, context)
     this.shareState = new StateChanges(this.#groups, context)
     const consumer = config.consumer ?? consumerProtocolOff
     this.consumers = new ConsumerGroups(consumer, context, this.#groups)
     this.#hostedMembers = new HostedClassicMembers(consumer, context, this.#groups, this.members)
-    this.offsets = new OffsetRules(config, this.#groups, this.members, context, probe)
+    this.offsets = new OffsetRules(config, this.#groups, this.members, context, metrics)
     this.starts = new StartRules(this.#groups, context)
     this.disconnected = new DisconnectedMembers(config.disconnectedMemberGraceMs ?? Number.POSITIVE_INFINITY, this)
   }

@@ -1,7 +1,7 @@
 import { DeadLetters } from './dead-letters.ts'
+import { ShareMetrics } from './metrics.ts'
 import type { ShareOptions } from './options.ts'
 import { PartitionLeaders } from './partition-leaders.ts'
-import { ShareProbe } from './probe.ts'
 import { ShareConsumers } from './share-consumers.ts'
 import { ShareCoordinator } from './share-coordinator.ts'
 import { ShareSessions } from './share-sessions.ts'
@@ -9,7 +9,7 @@ import { StateClient } from './state-client.ts'
 
 /** All that a broker runs for share groups. `ShareService` loads this file at the first use. */
 export class ShareParts {
-  readonly probe: ShareProbe
+  readonly shareMetrics: ShareMetrics
   readonly coordinator: ShareCoordinator
   readonly states: StateClient
   readonly leaders: PartitionLeaders
@@ -17,17 +17,17 @@ export class ShareParts {
   readonly consumers: ShareConsumers
 
   constructor(options: ShareOptions) {
-    const probe = new ShareProbe(options.metrics)
-    this.probe = probe
+    const shareMetrics = new ShareMetrics(options.metrics)
+    this.shareMetrics = shareMetrics
     this.coordinator = new ShareCoordinator(options)
     this.states = new StateClient(options, this.coordinator)
     this.leaders = new PartitionLeaders({
       ...options,
       states: this.states,
       deadLetters: new DeadLetters(options),
-      probe,
+      shareMetrics,
     })
-    this.sessions = new ShareSessions(options.maxSessions, probe)
+    this.sessions = new ShareSessions(options.maxSessions, shareMetrics)
     this.consumers = new ShareConsumers(options, this.sessions, this.leaders)
   }
 

@@ -21,7 +21,7 @@ import {
   respond,
 } from '../runtime/index.ts'
 import type { MarkerSender } from './marker-sender.ts'
-import { TransactionProbe } from './probe.ts'
+import { TransactionMetrics } from './metrics.ts'
 import { type TransactionRecord, transactionRecordCodec } from './records.ts'
 import { isPrepared, type Transaction } from './transaction.ts'
 import {
@@ -60,13 +60,13 @@ const retryMs = 100
 export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<TransactionMachine, TransactionRecord, TransactionTimer, Transaction>
-  readonly #probe: TransactionProbe
+  readonly #metrics: TransactionMetrics
   /** The ids whose markers are being sent, each with the requests that wait for them. */
   readonly #ending = new Map<string, Set<() => void>>()
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
-    this.#probe = new TransactionProbe(options.metrics)
+    this.#metrics = new TransactionMetrics(options.metrics)
     const { config, store, platform, ruleTime, logger, writeTimeoutMs, heap } = options
     this.#runtime = new CoordinatorRuntime({
       topic: transactionsTopic,
@@ -215,7 +215,7 @@ export class TransactionCoordinator {
     while (leadership.isActive) {
       const completed = await this.#run<void>(transactionalId, (machine, call) => machine.complete(prepared, call))
       if (completed.ok) {
-        this.#probe[state === 'PrepareCommit' ? 'commits' : 'aborts'].value++
+        this.#metrics[state === 'PrepareCommit' ? 'commits' : 'aborts'].value++
         return
       }
       if (leadership.isActive) await pause(platform.timers, retryMs)

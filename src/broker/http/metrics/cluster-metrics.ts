@@ -1,10 +1,10 @@
 import { brokerConditionKinds } from '../../../foundation/base/index.ts'
 import {
   counter,
+  fromMetrics,
   gauge,
   idleShare,
   listed,
-  probed,
   rate,
   type Sections,
   type Source,
@@ -98,12 +98,12 @@ export const clusterMetrics: Sections = {
     counter(
       'kafka_controller_controllerstats_uncleanleaderelectionspersec_total',
       'Elections by this controller of a replica that may lack acknowledged records.',
-      onControllers(probed('UncleanLeaderElectionsPerSec')),
+      onControllers(fromMetrics('UncleanLeaderElectionsPerSec')),
     ),
     counter(
       'rookery_partition_leader_elections_total',
       'Partition leaders that this controller has elected, by the cause that it logs.',
-      onControllers(probed('LeaderElectionsPerSec', ['cause'])),
+      onControllers(fromMetrics('LeaderElectionsPerSec', ['cause'])),
     ),
     summary(
       'kafka_controller_controllereventmanager_eventqueuetimems',
@@ -125,37 +125,41 @@ export const clusterMetrics: Sections = {
     counter(
       'rookery_client_notices_total',
       "Times that this broker made its clients refresh their metadata after another broker's failure.",
-      probed('ClientNotices'),
+      fromMetrics('ClientNotices'),
     ),
   ],
   'Metadata quorum': [
     gauge(
       'kafka_server_raft_metrics_current_state_info',
       "1 for this node's state: leader, follower, observer, candidate, prospective or unattached.",
-      probed('current-state', ['current_state'], ({ value }) => value || undefined),
+      fromMetrics('current-state', ['current_state'], ({ value }) => value || undefined),
     ),
-    gauge('kafka_server_raft_metrics_current_leader', "Id of the quorum's leader, or -1.", probed('current-leader')),
+    gauge(
+      'kafka_server_raft_metrics_current_leader',
+      "Id of the quorum's leader, or -1.",
+      fromMetrics('current-leader'),
+    ),
     gauge(
       'kafka_server_raft_metrics_current_vote',
       "Id of the node that got this node's vote in this epoch, or -1.",
-      probed('current-vote'),
+      fromMetrics('current-vote'),
     ),
     gauge(
       'kafka_server_raft_metrics_current_epoch',
       'Epoch of the quorum, which grows with each election.',
-      probed('current-epoch'),
+      fromMetrics('current-epoch'),
     ),
     gauge(
       'kafka_server_raft_metrics_high_watermark',
       'First metadata offset that is not known to be committed.',
-      probed('high-watermark'),
+      fromMetrics('high-watermark'),
     ),
     gauge(
       'kafka_server_raft_metrics_log_end_offset',
       "Next offset of this node's metadata log.",
-      probed('log-end-offset'),
+      fromMetrics('log-end-offset'),
     ),
-    gauge('kafka_server_raft_metrics_number_of_voters', 'Voters of the quorum.', probed('number-of-voters')),
+    gauge('kafka_server_raft_metrics_number_of_voters', 'Voters of the quorum.', fromMetrics('number-of-voters')),
     gauge(
       'kafka_server_raft_metrics_append_records_rate',
       'Recent entries per second that this node appended as leader.',
@@ -169,22 +173,22 @@ export const clusterMetrics: Sections = {
     gauge(
       'kafka_server_raft_metrics_commit_latency_avg',
       "Recent mean milliseconds from the leader's append to the commit.",
-      probed('commit-latency-us', [], meanMs),
+      fromMetrics('commit-latency-us', [], meanMs),
     ),
     gauge(
       'kafka_server_raft_metrics_commit_latency_max',
       'Longest recent commit, in milliseconds.',
-      probed('commit-latency-us', [], maxMs),
+      fromMetrics('commit-latency-us', [], maxMs),
     ),
     gauge(
       'kafka_server_raft_metrics_election_latency_avg',
       'Recent mean milliseconds until this node knew a leader again.',
-      probed('election-latency-us', [], meanMs),
+      fromMetrics('election-latency-us', [], meanMs),
     ),
     gauge(
       'kafka_server_raft_metrics_election_latency_max',
       'Longest recent time without a known leader, in milliseconds.',
-      probed('election-latency-us', [], maxMs),
+      fromMetrics('election-latency-us', [], maxMs),
     ),
     gauge(
       'kafka_server_raft_metrics_poll_idle_ratio_avg',
@@ -194,28 +198,40 @@ export const clusterMetrics: Sections = {
     counter(
       'kafka_server_raft_channel_metrics_incoming_byte',
       'Bytes of Raft messages received.',
-      probed('raft-received-bytes'),
+      fromMetrics('raft-received-bytes'),
     ),
     counter(
       'kafka_server_raft_channel_metrics_outgoing_byte',
       'Bytes of Raft messages sent.',
-      probed('raft-sent-bytes'),
+      fromMetrics('raft-sent-bytes'),
     ),
-    counter('kafka_server_raft_channel_metrics_request', 'Raft messages sent.', probed('raft-sent-messages')),
-    counter('kafka_server_raft_channel_metrics_response', 'Raft messages received.', probed('raft-received-messages')),
-    gauge('rookery_quorum_unreached_voters', 'Voters that this node cannot connect to.', probed('unreached-voters')),
+    counter('kafka_server_raft_channel_metrics_request', 'Raft messages sent.', fromMetrics('raft-sent-messages')),
+    counter(
+      'kafka_server_raft_channel_metrics_response',
+      'Raft messages received.',
+      fromMetrics('raft-received-messages'),
+    ),
+    gauge(
+      'rookery_quorum_unreached_voters',
+      'Voters that this node cannot connect to.',
+      fromMetrics('unreached-voters'),
+    ),
   ],
   'ZooKeeper mode': [
-    gauge('rookery_zookeeper_connected', "1 while the broker's session is connected.", probed('ZooKeeperConnected')),
+    gauge(
+      'rookery_zookeeper_connected',
+      "1 while the broker's session is connected.",
+      fromMetrics('ZooKeeperConnected'),
+    ),
     counter(
       'kafka_server_sessionexpirelistener_zookeeperexpirespersec_total',
       'Sessions that expired.',
-      probed('ZooKeeperExpiresPerSec'),
+      fromMetrics('ZooKeeperExpiresPerSec'),
     ),
     counter(
       'kafka_server_sessionexpirelistener_zookeeperdisconnectspersec_total',
       'Times that the connection to ZooKeeper was lost.',
-      probed('ZooKeeperDisconnectsPerSec'),
+      fromMetrics('ZooKeeperDisconnectsPerSec'),
     ),
   ],
 }

@@ -69,8 +69,8 @@ export function onBroker(read: (scrape: Scrape) => Value, labels?: Readonly<Reco
   return single((scrape) => (scrape.node.config.roles.broker ? read(scrape) : undefined), labels)
 }
 
-/** The values that a part's probe keeps under `key`. */
-export function probed(
+/** The values of a part's metric that has the name `key`. */
+export function fromMetrics(
   key: string,
   labels: readonly string[] = [],
   read = ({ value }: Reading): Value => value,
@@ -81,12 +81,12 @@ export function probed(
 }
 
 export function rate(key: string, labels: readonly string[] = []): Source {
-  return probed(key, labels, ({ perSecond }) => perSecond)
+  return fromMetrics(key, labels, ({ perSecond }) => perSecond)
 }
 
 /** The idle share of the window, from a counter of busy milliseconds. */
 export function idleShare(key: string): Source {
-  return probed(key, [], ({ perSecond }) => Math.max(0, 1 - perSecond / 1000))
+  return fromMetrics(key, [], ({ perSecond }) => Math.max(0, 1 - perSecond / 1000))
 }
 
 /** The largest value that any data thread has under `key`. */

@@ -3,7 +3,7 @@
  *
  *   *-metrics.ts       every metric, declared once; `npm run docs` makes docs/reference/metrics.md of them
  *   declare.ts         the functions that the declarations use
- *   scraper.ts         collects a `Scrape`: the probes' values, the censuses of partitions and groups, the disks
+ *   scraper.ts         collects a `Scrape`: the metrics' values, the censuses of partitions and groups, the disks
  *   text-format.ts     writes it
  *   metrics-route.ts   shares it between clients
  *

@@ -1,12 +1,23 @@
 import { heapKinds } from '../../../foundation/platform/index.ts'
-import { counter, gauge, listed, onBroker, probed, type Sections, single, summary, table, worstOf } from './declare.ts'
+import {
+  counter,
+  fromMetrics,
+  gauge,
+  listed,
+  onBroker,
+  type Sections,
+  single,
+  summary,
+  table,
+  worstOf,
+} from './declare.ts'
 import { labelText } from './text-format.ts'
 
 /** Kafka's BrokerState. */
 const brokerStates = { starting: 1, joining: 1, recovering: 2, running: 3, stopping: 7 }
 
 const directory = table(['directory'], ({ directories }) => directories)
-const seconds = (key: string) => probed(key, [], ({ value }) => value / 1e6)
+const seconds = (key: string) => fromMetrics(key, [], ({ value }) => value / 1e6)
 const loopDelay = (share: number) =>
   single((scrape) => worstOf(scrape, 'loop-delay-us', ({ recent }) => recent!.percentile(share) / 1e6))
 
@@ -62,57 +73,61 @@ export const nodeMetrics: Sections = {
     gauge(
       'kafka_log_logmanager_offlinelogdirectorycount',
       'Log directories that take no writes.',
-      probed('OfflineLogDirectoryCount'),
+      fromMetrics('OfflineLogDirectoryCount'),
     ),
     gauge(
       'kafka_log_logmanager_remaininglogstorecover',
       'Partitions still to be loaded at startup.',
-      probed('remainingLogsToRecover'),
+      fromMetrics('remainingLogsToRecover'),
     ),
     gauge(
       'kafka_log_logmanager_remainingsegmentstorecover',
       'Segments left in the partitions that are being recovered.',
-      probed('remainingSegmentsToRecover'),
+      fromMetrics('remainingSegmentsToRecover'),
     ),
-    gauge('rookery_log_damaged', 'Logs with known damage that are not repaired yet.', probed('DamagedLogCount')),
+    gauge('rookery_log_damaged', 'Logs with known damage that are not repaired yet.', fromMetrics('DamagedLogCount')),
     gauge(
       'rookery_log_strays',
       'Logs and cut records that were set aside, and wait for an operator.',
-      probed('StrayLogCount'),
+      fromMetrics('StrayLogCount'),
     ),
-    counter('rookery_log_repairs_total', 'Repairs of damaged logs from a sound copy.', probed('LogRepairs')),
+    counter('rookery_log_repairs_total', 'Repairs of damaged logs from a sound copy.', fromMetrics('LogRepairs')),
     counter(
       'rookery_log_kept_truncations_total',
       'Truncations that removed committed records and kept them in files.',
-      probed('LogKeptTruncations'),
+      fromMetrics('LogKeptTruncations'),
     ),
-    counter('rookery_log_removals_total', 'Removals of records, by cause.', probed('LogRemovals', ['cause'])),
+    counter('rookery_log_removals_total', 'Removals of records, by cause.', fromMetrics('LogRemovals', ['cause'])),
     gauge(
       'kafka_server_replicamanager_produceridcount',
       'Producers that the partitions remember, counted once for each replica.',
-      probed('ProducerIdCount'),
+      fromMetrics('ProducerIdCount'),
     ),
     counter(
       'rookery_log_forgotten_producers_total',
       'Idle producers that were forgotten before they expired, because memory was short.',
-      probed('LogForgottenProducers'),
+      fromMetrics('LogForgottenProducers'),
     ),
     counter(
       'rookery_log_disk_bytes_total',
       'Bytes that commits and each kind of background work have read or synced.',
-      probed('LogDiskBytes', ['use']),
+      fromMetrics('LogDiskBytes', ['use']),
     ),
     counter(
       'rookery_log_disk_wait_milliseconds_total',
       'Time that pieces of background work have waited for their turns at a disk, summed over the pieces.',
-      probed('LogDiskWaitMs', ['use']),
+      fromMetrics('LogDiskWaitMs', ['use']),
     ),
     counter(
       'rookery_log_slow_blocking_reads_total',
       'Reads on the event loop that missed the page cache.',
-      probed('LogSlowBlockingReads'),
+      fromMetrics('LogSlowBlockingReads'),
     ),
-    counter('rookery_log_scrubbed_bytes_total', 'Bytes that the scrubber has checked.', probed('LogScrubbedBytes')),
+    counter(
+      'rookery_log_scrubbed_bytes_total',
+      'Bytes that the scrubber has checked.',
+      fromMetrics('LogScrubbedBytes'),
+    ),
     summary(
       'kafka_log_logflushstats_logflushrateandtimems',
       'Time of a sync of a partition or a journal.',
@@ -121,45 +136,49 @@ export const nodeMetrics: Sections = {
     gauge(
       'kafka_log_logcleanermanager_max_dirty_percent',
       'Largest uncompacted share of a log.',
-      probed('max-dirty-percent'),
+      fromMetrics('max-dirty-percent'),
     ),
     gauge(
       'kafka_log_logcleanermanager_uncleanable_partitions_count',
       'Partitions that are not compacted until the next start, because of an error.',
-      probed('uncleanable-partitions-count'),
+      fromMetrics('uncleanable-partitions-count'),
     ),
     counter(
       'rookery_log_cleaner_unreadable_batches_total',
       'Times that compaction kept [a batch that it cannot open](storage.md#compressed-batches).',
-      probed('LogCleanerUnreadableBatches'),
+      fromMetrics('LogCleanerUnreadableBatches'),
     ),
     gauge(
       'rookery_log_journal_state',
       'Log directories in each [state of the journal](storage.md#the-journal).',
-      probed('LogJournalState', ['state']),
+      fromMetrics('LogJournalState', ['state']),
     ),
     gauge(
       'rookery_producer_slowdown_ratio',
       'The part of their rate that producers [give up for a follower](storage.md#sharing-a-disk) that catches up.',
-      probed('ProducerSlowdown'),
+      fromMetrics('ProducerSlowdown'),
     ),
-    counter('rookery_log_journal_bytes_total', 'Bytes written to journals.', probed('LogJournalBytes')),
+    counter('rookery_log_journal_bytes_total', 'Bytes written to journals.', fromMetrics('LogJournalBytes')),
     counter(
       'rookery_log_journal_checkpoints_total',
       'Journal files that were freed for reuse.',
-      probed('LogJournalCheckpoints'),
+      fromMetrics('LogJournalCheckpoints'),
     ),
-    counter('rookery_log_cache_read_bytes_total', 'Bytes of records read from memory.', probed('LogTailReadBytes')),
-    counter('rookery_log_file_read_bytes_total', 'Bytes of records read from files.', probed('LogFileReadBytes')),
+    counter(
+      'rookery_log_cache_read_bytes_total',
+      'Bytes of records read from memory.',
+      fromMetrics('LogTailReadBytes'),
+    ),
+    counter('rookery_log_file_read_bytes_total', 'Bytes of records read from files.', fromMetrics('LogFileReadBytes')),
     counter(
       'kafka_server_kafkaserver_linux_disk_read_bytes',
       'Bytes that the process read from disks, on Linux.',
-      probed('read_bytes'),
+      fromMetrics('read_bytes'),
     ),
     counter(
       'kafka_server_kafkaserver_linux_disk_write_bytes',
       'Bytes that the process wrote to disks, on Linux.',
-      probed('write_bytes'),
+      fromMetrics('write_bytes'),
     ),
   ],
   'Memory budget': [
@@ -188,7 +207,7 @@ export const nodeMetrics: Sections = {
     counter(
       'rookery_state_refusals_total',
       'Requests that were refused because the budget is used up.',
-      probed('StateRefusals', ['kind']),
+      fromMetrics('StateRefusals', ['kind']),
     ),
   ],
   Process: [
@@ -225,15 +244,15 @@ export const nodeMetrics: Sections = {
     counter('process_cpu_seconds_total', 'Processor time of all threads.', seconds('cpu-us')),
     counter('process_cpu_user_seconds_total', 'Processor time outside the kernel.', seconds('cpu-user-us')),
     counter('process_cpu_system_seconds_total', 'Processor time in the kernel.', seconds('cpu-system-us')),
-    gauge('process_start_time_seconds', 'Unix time at which the process started.', probed('start-seconds')),
-    gauge('process_resident_memory_bytes', 'Resident memory.', probed('resident-bytes')),
-    gauge('process_open_fds', 'Open files and sockets, on Linux.', probed('open-fds')),
-    gauge('process_max_fds', 'Limit of open files and sockets.', probed('max-fds')),
-    gauge('process_threads', 'Threads of the process, on Linux.', probed('Threads')),
-    gauge('nodejs_heap_size_used_bytes', 'Heap in use by the main thread.', probed('heap-used-bytes')),
-    gauge('nodejs_heap_size_total_bytes', 'Heap allocated by the main thread.', probed('heap-total-bytes')),
-    gauge('nodejs_heap_size_limit_bytes', 'Heap size at which the process would end.', probed('heap-limit-bytes')),
-    gauge('nodejs_external_memory_bytes', "Buffers outside the main thread's heap.", probed('external-bytes')),
+    gauge('process_start_time_seconds', 'Unix time at which the process started.', fromMetrics('start-seconds')),
+    gauge('process_resident_memory_bytes', 'Resident memory.', fromMetrics('resident-bytes')),
+    gauge('process_open_fds', 'Open files and sockets, on Linux.', fromMetrics('open-fds')),
+    gauge('process_max_fds', 'Limit of open files and sockets.', fromMetrics('max-fds')),
+    gauge('process_threads', 'Threads of the process, on Linux.', fromMetrics('Threads')),
+    gauge('nodejs_heap_size_used_bytes', 'Heap in use by the main thread.', fromMetrics('heap-used-bytes')),
+    gauge('nodejs_heap_size_total_bytes', 'Heap allocated by the main thread.', fromMetrics('heap-total-bytes')),
+    gauge('nodejs_heap_size_limit_bytes', 'Heap size at which the process would end.', fromMetrics('heap-limit-bytes')),
+    gauge('nodejs_external_memory_bytes', "Buffers outside the main thread's heap.", fromMetrics('external-bytes')),
     summary(
       'nodejs_gc_duration_seconds',
       'Pauses of the main thread for garbage collection, from the first scrape on.',

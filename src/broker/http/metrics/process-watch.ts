@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { constants, PerformanceObserver, performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import type { Platform, Timer } from '../../../foundation/platform/index.ts'
-import { Metrics, type MetricValues, probeLoopDelay } from '../../../foundation/telemetry/index.ts'
+import { Metrics, type MetricValues, measureLoopDelay } from '../../../foundation/telemetry/index.ts'
 
 const collectionKinds: ReadonlyMap<number, string> = new Map([
   [constants.NODE_PERFORMANCE_GC_MINOR, 'minor'],
@@ -31,7 +31,7 @@ export class ProcessWatch {
       }
     })
     this.#collections.observe({ entryTypes: ['gc'] })
-    this.#delayProbe = probeLoopDelay(platform, this.#metrics)
+    this.#delayProbe = measureLoopDelay(platform, this.#metrics)
   }
 
   /** Values that come from Linux's /proc are missing on other systems. */

@@ -1,4 +1,4 @@
-import { counter, gauge, listed, probed, type Sections } from './declare.ts'
+import { counter, fromMetrics, gauge, listed, type Sections } from './declare.ts'
 
 export const queueMetrics: Sections = {
   Queues: [
@@ -40,18 +40,22 @@ export const queueMetrics: Sections = {
     counter(
       'kafka_server_sharegroupmetrics_recordacknowledgementspersec_total',
       'Records that members acknowledged with Accept, Release, Reject or Renew.',
-      probed('RecordAcknowledgementsPerSec', ['ackType']),
+      fromMetrics('RecordAcknowledgementsPerSec', ['ackType']),
     ),
     counter(
       'kafka_server_sharepartitionmetrics_acquisitionlocktimeoutpersec_total',
       'Records whose lock expired.',
-      probed('AcquisitionLockTimeoutPerSec'),
+      fromMetrics('AcquisitionLockTimeoutPerSec'),
     ),
     counter(
       'kafka_server_sharegroupmetrics_deadletterqueuerecordcount_total',
       'Dead letters that the broker has written.',
-      probed('DeadLetterQueueRecordCount'),
+      fromMetrics('DeadLetterQueueRecordCount'),
     ),
-    gauge('kafka_server_sharesessioncache_sharesessionscount', 'Open share sessions.', probed('ShareSessionsCount')),
+    gauge(
+      'kafka_server_sharesessioncache_sharesessionscount',
+      'Open share sessions.',
+      fromMetrics('ShareSessionsCount'),
+    ),
   ],
 }

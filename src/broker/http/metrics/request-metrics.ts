@@ -1,4 +1,4 @@
-import { counter, gauge, probed, rate, type Sections, single, summary, worstOf } from './declare.ts'
+import { counter, fromMetrics, gauge, rate, type Sections, single, summary, worstOf } from './declare.ts'
 
 const byListener = ['listener', 'networkProcessor']
 
@@ -13,12 +13,12 @@ export const requestMetrics: Sections = {
     counter(
       'kafka_network_requestmetrics_requestspersec_total',
       'Requests received.',
-      probed('RequestsPerSec', ['request', 'version']),
+      fromMetrics('RequestsPerSec', ['request', 'version']),
     ),
     counter(
       'kafka_network_requestmetrics_errorspersec_total',
       'Error codes in responses, NONE included.',
-      probed('ErrorsPerSec', ['request', 'error']),
+      fromMetrics('ErrorsPerSec', ['request', 'error']),
     ),
     summary(
       'kafka_network_requestmetrics_totaltimems',
@@ -59,22 +59,22 @@ export const requestMetrics: Sections = {
     gauge(
       'kafka_network_requestchannel_requestqueuesize',
       'Connections whose next request has been read and waits to start.',
-      probed('RequestQueueSize'),
+      fromMetrics('RequestQueueSize'),
     ),
     gauge(
       'kafka_network_requestchannel_responsequeuesize',
       'Finished responses that are not written yet.',
-      probed('ResponseQueueSize'),
+      fromMetrics('ResponseQueueSize'),
     ),
     gauge(
       'kafka_server_delayedoperationpurgatory_purgatorysize',
       'Produce and Fetch requests that have started and wait.',
-      probed('PurgatorySize', ['delayedOperation']),
+      fromMetrics('PurgatorySize', ['delayedOperation']),
     ),
     gauge(
       'rookery_queued_bytes',
       'Memory held by requests and by responses, each limited by queued.max.request.bytes.',
-      probed('MemoryPoolUsed', ['pool']),
+      fromMetrics('MemoryPoolUsed', ['pool']),
     ),
     gauge(
       'kafka_network_socketserver_networkprocessoravgidlepercent',
@@ -89,29 +89,29 @@ export const requestMetrics: Sections = {
     gauge(
       'kafka_server_fetchsessioncache_numincrementalfetchsessions',
       'Fetch sessions.',
-      probed('NumIncrementalFetchSessions'),
+      fromMetrics('NumIncrementalFetchSessions'),
     ),
     gauge(
       'kafka_server_fetchsessioncache_numincrementalfetchpartitionscached',
       'Partitions in all fetch sessions.',
-      probed('NumIncrementalFetchPartitionsCached'),
+      fromMetrics('NumIncrementalFetchPartitionsCached'),
     ),
     counter(
       'kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec_total',
       'Fetch sessions evicted to admit new ones.',
-      probed('IncrementalFetchSessionEvictionsPerSec'),
+      fromMetrics('IncrementalFetchSessionEvictionsPerSec'),
     ),
   ],
   Connections: [
     gauge(
       'kafka_server_socket_server_metrics_connection_count',
       'Open connections.',
-      probed('connection-count', byListener),
+      fromMetrics('connection-count', byListener),
     ),
     gauge(
       'kafka_server_socket_server_metrics_connections',
       'Open connections by client software name; names beyond the first 100 of a data thread count as other.',
-      probed('connections', ['listener', 'clientSoftwareName', 'clientSoftwareVersion']),
+      fromMetrics('connections', ['listener', 'clientSoftwareName', 'clientSoftwareVersion']),
     ),
     gauge(
       'kafka_server_socket_server_metrics_connection_creation_rate',
@@ -126,59 +126,59 @@ export const requestMetrics: Sections = {
     counter(
       'kafka_server_socket_server_metrics_connection_creation_total',
       'Connections accepted.',
-      probed('connection-creation-total', byListener),
+      fromMetrics('connection-creation-total', byListener),
     ),
     counter(
       'kafka_server_socket_server_metrics_incoming_byte_total',
       'Bytes of requests read.',
-      probed('incoming-byte-total', byListener),
+      fromMetrics('incoming-byte-total', byListener),
     ),
     counter(
       'kafka_server_socket_server_metrics_outgoing_byte_total',
       'Bytes of responses written.',
-      probed('outgoing-byte-total', byListener),
+      fromMetrics('outgoing-byte-total', byListener),
     ),
     counter(
       'rookery_connections_limited_total',
       'Connections refused by a connection limit.',
-      probed('connection-limit-refused-total'),
+      fromMetrics('connection-limit-refused-total'),
     ),
     counter(
       'rookery_connections_refused_total',
       'Connections closed for a bad request, handshake or login.',
-      probed('connection-refused-total'),
+      fromMetrics('connection-refused-total'),
     ),
   ],
   Security: [
     counter(
       'kafka_server_socket_server_metrics_successful_authentication_total',
       'SASL logins that succeeded.',
-      probed('SuccessfulAuthentications', ['listener']),
+      fromMetrics('SuccessfulAuthentications', ['listener']),
     ),
     counter(
       'kafka_server_socket_server_metrics_failed_authentication_total',
       'SASL logins that failed.',
-      probed('FailedAuthentications', ['listener']),
+      fromMetrics('FailedAuthentications', ['listener']),
     ),
     counter(
       'rookery_tls_handshake_failures_total',
       'TLS handshakes that failed.',
-      probed('failed-handshake-total', ['listener']),
+      fromMetrics('failed-handshake-total', ['listener']),
     ),
     gauge(
       'rookery_certificate_expiry_timestamp_seconds',
       "Unix time at which the listener's certificate or one of its issuers expires.",
-      probed('certificate-expiry-seconds', ['listener']),
+      fromMetrics('certificate-expiry-seconds', ['listener']),
     ),
     counter(
       'rookery_authorization_denied_total',
       'Operations that the authorizer denied.',
-      probed('authorization-denied-total'),
+      fromMetrics('authorization-denied-total'),
     ),
     counter(
       'rookery_quota_throttle_seconds_total',
       'Pauses that quotas imposed on clients.',
-      probed('throttle-time-total', ['type'], ({ value }) => value / 1000),
+      fromMetrics('throttle-time-total', ['type'], ({ value }) => value / 1000),
     ),
   ],
 }

@@ -1,4 +1,4 @@
-import { counter, gauge, probed, type Sections } from './declare.ts'
+import { counter, fromMetrics, gauge, type Sections } from './declare.ts'
 
 const labels = ['topic', 'partition']
 
@@ -8,43 +8,43 @@ export const scheduleMetrics: Sections = {
     gauge(
       'rookery_schedule_pending_records',
       'Records that wait for their delivery.',
-      probed('schedule-pending', labels),
+      fromMetrics('schedule-pending', labels),
     ),
     counter(
       'rookery_schedule_delivered_records_total',
       'Records delivered in this leader epoch.',
-      probed('schedule-delivered', labels),
+      fromMetrics('schedule-delivered', labels),
     ),
     counter(
       'rookery_schedule_dropped_duplicates_total',
       'Unique jobs that were dropped in this leader epoch, because their id was held.',
-      probed('schedule-dropped', labels),
+      fromMetrics('schedule-dropped', labels),
     ),
     gauge(
       'rookery_schedule_kept_records',
       'Kept records, such as the holds of unique jobs and the states of tracked ones. schedule.max.kept limits them.',
-      probed('schedule-kept', labels),
+      fromMetrics('schedule-kept', labels),
     ),
     gauge(
       'rookery_schedule_used_ratio',
       'The share of schedule.max.kept or of schedule.max.pending that is used, whichever is higher. At 1, new jobs are rejected.',
-      probed('schedule-used-ratio', labels),
+      fromMetrics('schedule-used-ratio', labels),
     ),
     gauge(
       'rookery_schedule_lateness_seconds',
       'How long the oldest due record has waited. Undeliverable records do not count.',
-      probed('schedule-lateness-ms', labels, ({ value }) => value / 1000),
+      fromMetrics('schedule-lateness-ms', labels, ({ value }) => value / 1000),
     ),
     gauge(
       'rookery_schedule_undeliverable_records',
       'Pending records that have no valid time, or that the target refuses.',
-      probed('schedule-undeliverable', labels),
+      fromMetrics('schedule-undeliverable', labels),
     ),
     gauge(
       'rookery_schedule_blocked',
       '1 while no record can be delivered, for example because the target is missing.',
-      probed('schedule-blocked', labels),
+      fromMetrics('schedule-blocked', labels),
     ),
-    gauge('rookery_schedule_paused', '1 while schedule.paused is true.', probed('schedule-paused', labels)),
+    gauge('rookery_schedule_paused', '1 while schedule.paused is true.', fromMetrics('schedule-paused', labels)),
   ],
 }

@@ -1,7 +1,7 @@
-import { counter, gauge, probed, type Sections } from './declare.ts'
+import { counter, fromMetrics, gauge, type Sections } from './declare.ts'
 
 const prefix = 'kafka_server_brokertopicmetrics'
-const byTopic = (key: string) => probed(key, ['topic'])
+const byTopic = (key: string) => fromMetrics(key, ['topic'])
 
 /** Only tiered topics, and brokers with a store, have these series. */
 export const tieringMetrics: Sections = {
@@ -27,17 +27,17 @@ export const tieringMetrics: Sections = {
     gauge(
       'rookery_remote_copy_overdue_seconds',
       'How long the oldest due upload has waited.',
-      probed('RemoteCopyOverdueMs', ['topic'], ({ value }) => value / 1000),
+      fromMetrics('RemoteCopyOverdueMs', ['topic'], ({ value }) => value / 1000),
     ),
     gauge(
       'rookery_remote_delete_overdue_seconds',
       'How long the oldest expired object has waited for its deletion.',
-      probed('RemoteDeleteOverdueMs', ['topic'], ({ value }) => value / 1000),
+      fromMetrics('RemoteDeleteOverdueMs', ['topic'], ({ value }) => value / 1000),
     ),
     gauge(
       'rookery_remote_topic_delete_overdue_seconds',
       'The same for the objects of topics that are deleted, or no longer tiered.',
-      probed('RemoteTopicDeleteOverdueMs', [], ({ value }) => value / 1000),
+      fromMetrics('RemoteTopicDeleteOverdueMs', [], ({ value }) => value / 1000),
     ),
   ],
 }

@@ -3,10 +3,10 @@ import { isUnderReplicated } from '../../../foundation/base/index.ts'
 import type { GroupState, GroupType } from '../../coordinators/group/index.ts'
 import {
   counter,
+  fromMetrics,
   gauge,
   listed,
   onBroker,
-  probed,
   type Sections,
   type Source,
   single,
@@ -88,12 +88,12 @@ export const topicMetrics: Sections = {
     counter(
       'kafka_server_brokertopicmetrics_replicationbytesinpersec_total',
       'Bytes copied from leaders.',
-      single(({ node }) => node.instruments.replicas?.probe.allTopics.replicationBytesIn),
+      single(({ node }) => node.instruments.replicas?.metrics.allTopics.replicationBytesIn),
     ),
     counter(
       'kafka_server_brokertopicmetrics_replicationbytesoutpersec_total',
       'Bytes sent to followers.',
-      single(({ node }) => node.instruments.replicas?.probe.allTopics.replicationBytesOut),
+      single(({ node }) => node.instruments.replicas?.metrics.allTopics.replicationBytesOut),
     ),
   ],
   'Replicas on this broker': [
@@ -135,12 +135,12 @@ export const topicMetrics: Sections = {
     counter(
       'kafka_server_replicamanager_isrshrinkspersec_total',
       'Times that a led partition lost in-sync replicas.',
-      single(({ node }) => node.instruments.replicas?.probe.isrShrinks),
+      single(({ node }) => node.instruments.replicas?.metrics.isrShrinks),
     ),
     counter(
       'kafka_server_replicamanager_isrexpandspersec_total',
       'Times that a led partition gained in-sync replicas.',
-      single(({ node }) => node.instruments.replicas?.probe.isrExpands),
+      single(({ node }) => node.instruments.replicas?.metrics.isrExpands),
     ),
     gauge(
       'kafka_server_replicafetchermanager_maxlag',
@@ -155,7 +155,7 @@ export const topicMetrics: Sections = {
     counter(
       'rookery_replication_throttled_bytes_total',
       'Bytes that counted against a replication throttle.',
-      probed('ThrottledBytes', ['type']),
+      fromMetrics('ThrottledBytes', ['type']),
     ),
     gauge(
       'rookery_topic_size_bytes',
@@ -325,26 +325,26 @@ export const topicMetrics: Sections = {
       'Share groups, by state.',
       groupCounts('state', ['Empty', 'Stable'], (groups, state) => groups.countOf('share', state)),
     ),
-    counter('rookery_group_rebalances_begun_total', 'Rebalances that began.', probed('group-rebalance-count')),
+    counter('rookery_group_rebalances_begun_total', 'Rebalances that began.', fromMetrics('group-rebalance-count')),
     counter(
       'kafka_server_group_coordinator_metrics_group_completed_rebalance_count',
       'Rebalances that ended.',
-      probed('group-completed-rebalance-count'),
+      fromMetrics('group-completed-rebalance-count'),
     ),
     counter(
       'rookery_groups_expired_early_total',
       'Groups that lost their offsets after more than 7 idle days, because such groups had used up their memory.',
-      probed('group-early-expiry-count'),
+      fromMetrics('group-early-expiry-count'),
     ),
     counter(
       'rookery_transaction_commits_total',
       'Transactions that this coordinator committed.',
-      probed('transaction-commit-count'),
+      fromMetrics('transaction-commit-count'),
     ),
     counter(
       'rookery_transaction_aborts_total',
       'Transactions that this coordinator aborted.',
-      probed('transaction-abort-count'),
+      fromMetrics('transaction-abort-count'),
     ),
   ],
 }

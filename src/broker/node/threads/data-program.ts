@@ -14,7 +14,7 @@ import {
   type Logger,
   Metrics,
   type MetricValues,
-  probeLoopDelay,
+  measureLoopDelay,
   silentLogger,
 } from '../../../foundation/telemetry/index.ts'
 import {
@@ -90,7 +90,7 @@ class DataThread {
   #parts: ThreadParts | undefined
   #plane: DataPlane | undefined
   #tiering: ThreadTiering | undefined
-  #isProbingLoop: boolean = false
+  #isMeasuringLoop: boolean = false
 
   constructor(member: GroupMember, input: DataThreadInput) {
     const { index, ports, platform } = member
@@ -240,10 +240,10 @@ class DataThread {
   /** The event loop is measured from the first scrape on, until the thread ends. */
   #measure(): MetricValues {
     const { platform, busyMs } = this.#member
-    if (busyMs !== undefined && !this.#isProbingLoop) {
-      this.#isProbingLoop = true
+    if (busyMs !== undefined && !this.#isMeasuringLoop) {
+      this.#isMeasuringLoop = true
       this.#metrics.reading('loop-busy-ms', busyMs)
-      probeLoopDelay(platform, this.#metrics)
+      measureLoopDelay(platform, this.#metrics)
     }
     return this.#metrics.values()
   }
@@ -314,7 +314,7 @@ class DataThread {
       clusterId: logs.clusterId,
       authenticators,
       replicas: loop.joinReplicas(replicas, waitPlatform.clock),
-      traffic: replicas.manager.probe.topics,
+      traffic: replicas.manager.metrics.topics,
       coordination: loader,
       log: logger,
       threads: loop.usage,

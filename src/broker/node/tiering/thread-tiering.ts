@@ -21,7 +21,7 @@ import type { TieredReplicaInfo } from '../../api/index.ts'
 import type { ReplicaManager } from '../../replication/index.ts'
 import { logPlatformOf, type NodeTime, waitPlatformOf } from '../clock/node-time.ts'
 import { DeletedGenerations } from './deleted-generations.ts'
-import { TieringProbe } from './probe.ts'
+import { TieringMetrics } from './metrics.ts'
 import { StoreWatch } from './store-watch.ts'
 
 /** Replaces the store of `remote.log.storage.url`. `open` opens that store, with a directory in the given files. */
@@ -52,7 +52,7 @@ export class ThreadTiering {
   readonly #options: TieringOptions
   /** With the time that `storage` has. */
   readonly #platform: Platform
-  readonly #probe: TieringProbe
+  readonly #metrics: TieringMetrics
   #values: BrokerValues
   #replicas: Pick<ReplicaManager, 'hosted' | 'allHosted'> | undefined
   #storeId: string | undefined
@@ -83,14 +83,14 @@ export class ThreadTiering {
     this.#values = config.values
     // Records age by the clock of retention. Retries and timeouts must run even if a test holds that clock still.
     this.#platform = logPlatformOf(waitPlatformOf(options.platform, time), time)
-    this.#probe = new TieringProbe(metrics, (topic, partition) => this.#infoOf(topic, partition))
+    this.#metrics = new TieringMetrics(metrics, (topic, partition) => this.#infoOf(topic, partition))
     const values = () => this.#values
     const storeId = () => this.#storeId
     this.storage = createTieredStorage({
       platform: this.#platform,
       store,
       clusterId,
-      probe: this.#probe,
+      metrics: this.#metrics,
       heap: options.heap,
       logger: options.logger.child({ part: 'tiered' }),
       settings: {
@@ -120,7 +120,7 @@ export class ThreadTiering {
     this.#values = this.#options.dynamicConfig.at(image.configs).values
     this.#storeId = storeIdOf(image)
     this.#watch?.onMetadata()
-    this.#probe.applyDelta(delta, image)
+    this.#metrics.applyDelta(delta, image)
     this.#deletions?.applyDelta(delta, image)
   }
 

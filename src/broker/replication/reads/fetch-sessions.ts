@@ -1,6 +1,6 @@
 import type { Clock, Random } from '../../../foundation/platform/index.ts'
 import type { Metrics } from '../../../foundation/telemetry/index.ts'
-import { FetchSessionProbe } from '../probe.ts'
+import { FetchSessionMetrics } from '../metrics.ts'
 import type { FetchedPartition } from '../service.ts'
 import {
   type AskedPartition,
@@ -58,7 +58,7 @@ export class FetchSessions {
   readonly #maxBytes: number
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #random: Pick<Random, 'int'>
-  readonly #probe: FetchSessionProbe
+  readonly #metrics: FetchSessionMetrics
   /** Least recently used first. */
   readonly #sessions = new Map<number, FetchSession>()
   #sizeBytes = 0
@@ -69,7 +69,7 @@ export class FetchSessions {
     this.#maxBytes = maxBytes / threadCount
     this.#clock = options.clock
     this.#random = options.random
-    this.#probe = new FetchSessionProbe(options.metrics)
+    this.#metrics = new FetchSessionMetrics(options.metrics)
   }
 
   /** A session's partitions; empty for an unknown session. Does not count as a use of it. */
@@ -168,7 +168,7 @@ export class FetchSessions {
 
   #evict(session: FetchSession): void {
     this.#remove(session)
-    this.#probe.evictions.value++
+    this.#metrics.evictions.value++
   }
 
   #remove(session: FetchSession): void {
@@ -179,8 +179,8 @@ export class FetchSessions {
 
   #count(sizeBytes: number, partitions: number): void {
     this.#sizeBytes += sizeBytes
-    this.#probe.sessions.value = this.#sessions.size
-    this.#probe.partitions.value += partitions
+    this.#metrics.sessions.value = this.#sessions.size
+    this.#metrics.partitions.value += partitions
   }
 
   #newId(): FetchSessionId {

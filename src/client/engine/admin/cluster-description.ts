@@ -16,7 +16,7 @@ import {
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { ClusterUnreachableError, connectionFaultText, RequestRefusedError } from '../errors.ts'
-import { latest, probeOffsets } from '../offsets.ts'
+import { latest, tryListOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { featuresOf } from './features.ts'
 import { findFencedFullDisks } from './full-disks.ts'
@@ -217,7 +217,7 @@ export async function describeHealth(cluster: Cluster, topics: readonly TopicMet
     }
   }
   const [results, underReplicated] = await Promise.all([
-    probeOffsets(cluster, led, latest),
+    tryListOffsets(cluster, led, latest),
     findUnderReplicated(cluster, usersFirst),
   ])
   // An unreachable broker is reported once, not for each partition.

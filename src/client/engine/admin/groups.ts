@@ -15,7 +15,7 @@ import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { describeMembership, type Membership } from '../membership.ts'
-import { byTopicAndPartition, latest, probeOffsets } from '../offsets.ts'
+import { byTopicAndPartition, latest, tryListOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { listAtCoordinators } from './coordinator-listing.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
@@ -358,7 +358,7 @@ async function groupOffsets(
       partition: topicPartition.partition,
     })
   }
-  const ends = await probeOffsets(
+  const ends = await tryListOffsets(
     cluster,
     await allPartitionsOf(cluster, [...topicPartitions.values()]),
     latest,

@@ -8,7 +8,7 @@ import {
 } from '../../../foundation/base/index.ts'
 import { apis, type DescribeClusterResponse } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { latest, probeOffsets } from '../offsets.ts'
+import { latest, tryListOffsets } from '../offsets.ts'
 import { groupLags, lagProblemsOf } from './group-lags.ts'
 import { listGroups } from './groups.ts'
 import { findHanging } from './hanging-transactions.ts'
@@ -104,7 +104,7 @@ async function groupWarnings(cluster: Cluster): Promise<RescueWarning[]> {
   )
   // With read_committed, those ends stop at an open transaction.
   const topicPartitions = new Map(ahead.map((each) => [partitionName(each), each]))
-  const ends = await probeOffsets(cluster, [...topicPartitions.values()], latest, 0)
+  const ends = await tryListOffsets(cluster, [...topicPartitions.values()], latest, 0)
   const names = ahead.flatMap(({ groupId, offset, ...topicPartition }) => {
     const end = ends.get(partitionName(topicPartition))
     return typeof end === 'number' && offset > end

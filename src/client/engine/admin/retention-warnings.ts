@@ -1,6 +1,6 @@
 import { counted, partitionName, RookeryError, someOf } from '../../../foundation/base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { earliest, latest, probeOffsets } from '../offsets.ts'
+import { earliest, latest, tryListOffsets } from '../offsets.ts'
 import type { ConfigChange, ConfigResource } from './configs.ts'
 import { describeLogDirs } from './log-dirs.ts'
 import { compactionDelayKeys, type RetentionChange, retentionChanges } from './retention-change.ts'
@@ -80,7 +80,7 @@ async function recordsBefore(
   time: bigint,
 ): Promise<Amounts> {
   const led = topicPartitions.filter(({ leaderId }) => leaderId >= 0)
-  const results = await Promise.all([earliest, time, latest].map((at) => probeOffsets(cluster, led, at, 0)))
+  const results = await Promise.all([earliest, time, latest].map((at) => tryListOffsets(cluster, led, at, 0)))
   const counts = new Map<RetentionChange, number>()
   for (const topicPartition of led) {
     const [start, kept, end] = results.map((offsets) => offsets.get(partitionName(topicPartition)))

@@ -1,7 +1,7 @@
 import { partitionName, RookeryError, zeroUuid } from '../../../foundation/base/index.ts'
 import { Alarm } from '../alarm.ts'
 import type { Cluster } from '../cluster.ts'
-import { latest, probeOffsets } from '../offsets.ts'
+import { latest, tryListOffsets } from '../offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 
 export interface UpkeepOptions {
@@ -64,7 +64,7 @@ export class Upkeep {
   async #learnEnds(): Promise<void> {
     const { cluster, partitions } = this.#options
     const full = partitions().flatMap(({ feed }) => (feed?.isFull === true ? feed : []))
-    const ends = await probeOffsets(cluster, full, latest)
+    const ends = await tryListOffsets(cluster, full, latest)
     for (const feed of full) {
       const end = ends.get(partitionName(feed))
       if (typeof end === 'number') feed.knownEndOffset = Math.max(feed.knownEndOffset, end)

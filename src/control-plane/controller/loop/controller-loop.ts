@@ -25,7 +25,7 @@ import {
 } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerEntry } from '../decision.ts'
 import { decidedLeaderChanges, type LeaderChangeLog, type LeaderChanges } from './leader-changes.ts'
-import type { ControllerProbe } from './probe.ts'
+import type { ControllerMetrics } from './metrics.ts'
 import type { RecordSink } from './record-sink.ts'
 
 /** Outcome of a request. */
@@ -45,7 +45,7 @@ export type Decide<Response> = (head: MetadataImage, nextIndex: number) => Decis
 
 export interface ControllerLoopOptions {
   readonly sink: RecordSink
-  readonly probe?: ControllerProbe | undefined
+  readonly metrics?: ControllerMetrics | undefined
   readonly leaderChanges: LeaderChangeLog
   /** Requests that may wait to be decided. */
   readonly maxQueuedRequests: number
@@ -58,7 +58,7 @@ const maxUnsharedRecords = 20_000
 /** Inactive until `activate`, and again after `deactivate` or an append that is refused with 'not-controller'. */
 export class ControllerLoop {
   readonly #sink: RecordSink
-  readonly #probe: ControllerProbe | undefined
+  readonly #metrics: ControllerMetrics | undefined
   readonly #leaderChanges: LeaderChangeLog
   readonly #maxQueuedRequests: number
   readonly #maxUnstoredRecords: number
@@ -76,7 +76,7 @@ export class ControllerLoop {
 
   constructor(options: ControllerLoopOptions) {
     this.#sink = options.sink
-    this.#probe = options.probe
+    this.#metrics = options.metrics
     this.#leaderChanges = options.leaderChanges
     this.#maxQueuedRequests = options.maxQueuedRequests
     this.#maxUnstoredRecords = options.maxUnstoredRecords
@@ -116,7 +116,7 @@ export class ControllerLoop {
       response.resolve({ ok: false, reason: 'overloaded', mayBeStored: false })
     } else {
       const run = () => this.#run(decide, needsProof, response)
-      this.#queue.push({ run: this.#probe?.timed(run) ?? run, fail: () => response.resolve(notController(false)) })
+      this.#queue.push({ run: this.#metrics?.timed(run) ?? run, fail: () => response.resolve(notController(false)) })
       this.#drain()
     }
     return response.promise

@@ -164,7 +164,7 @@ export class Flusher {
 
   /** Syncs the segments. The caller holds the mutex, and handles a failure. */
   syncNow(): Promise<void> {
-    const { scheduler, platform, probe } = this.#options.environment
+    const { scheduler, platform, metrics } = this.#options.environment
     return scheduler.run('log', async () => {
       if (!this.#log.isOnline) return
       const startedMs = platform.clock.monotonic()
@@ -178,7 +178,7 @@ export class Flusher {
       } finally {
         if (commit !== undefined) disk.endCommit(commit, sizeBytes)
       }
-      probe.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
+      metrics.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
       if (this.#log.isOnline) this.moveSyncedTo(target)
     })
   }

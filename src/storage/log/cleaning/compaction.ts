@@ -97,7 +97,7 @@ export interface CompactionResult {
 /** Throws the signal's reason if the log aborts it, `DamagedSegmentError` for a damaged batch, and `OversizedSegmentError`. */
 export async function compact(compaction: Compaction): Promise<CompactionResult> {
   const { environment, log, plan } = compaction
-  const readBefore = environment.probe.cleanerReadBytes.value
+  const readBefore = environment.metrics.cleanerReadBytes.value
   const aborted = log.abortedIndexes()
   const keys = await collectKeys(compaction, new AbortedWindow(aborted))
   const endOffset = keys.latestOffset + 1
@@ -113,7 +113,7 @@ export async function compact(compaction: Compaction): Promise<CompactionResult>
   for (const group of groups) {
     writtenBytes += await rewriteGroup(compaction, keys, group, nowMs, transactions, unreadable)
   }
-  const readBytes = environment.probe.cleanerReadBytes.value - readBefore
+  const readBytes = environment.metrics.cleanerReadBytes.value - readBefore
   return { endOffset, keys: compaction.map.size, readBytes, writtenBytes, unreadable }
 }
 
@@ -227,7 +227,7 @@ async function rewriteGroup(
     await cleaned.removeFile()
     throw error
   })
-  environment.probe.cleanerWrittenBytes.value += cleaned.segment.sizeBytes
+  environment.metrics.cleanerWrittenBytes.value += cleaned.segment.sizeBytes
   return cleaned.segment.sizeBytes
 }
 
@@ -250,7 +250,7 @@ async function eachBatch(
       signal.throwIfAborted()
       const count = await reader.fill()
       if (count === 0) break
-      environment.probe.cleanerReadBytes.value += count
+      environment.metrics.cleanerReadBytes.value += count
       environment.pageCache.add(count)
       await pace.io(count, signal)
       for (let view = reader.take(); view !== undefined; view = reader.take()) {

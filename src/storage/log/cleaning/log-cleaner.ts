@@ -122,7 +122,7 @@ export class LogCleaner {
       maxRatio = Math.max(maxRatio, plan?.dirtyRatio ?? 0)
       if (plan?.isDue === true) due.push({ log, dirtyRatio: plan.dirtyRatio })
     }
-    this.#environment.probe.maxDirtyPercent.value = Math.round(maxRatio * 100)
+    this.#environment.metrics.maxDirtyPercent.value = Math.round(maxRatio * 100)
     return due.sort((a, b) => b.dirtyRatio - a.dirtyRatio).map(({ log }) => log)
   }
 
@@ -146,7 +146,7 @@ export class LogCleaner {
     const { unreadable, ...figures } = result
     this.#logger.info({ topic, partition, ...figures, tookMs }, 'log compacted')
     if (unreadable.count > 0) {
-      this.#environment.probe.cleanerUnreadableBatches.value += unreadable.count
+      this.#environment.metrics.cleanerUnreadableBatches.value += unreadable.count
       this.#logger.warn(
         { topic, partition, batches: unreadable.count, ...unreadable.first },
         'compaction cannot open a batch, so it keeps the batch and all later tombstones',
@@ -198,7 +198,7 @@ export class LogCleaner {
         return undefined
       }
       this.#uncleanable.add(log)
-      this.#environment.probe.uncleanablePartitions.value++
+      this.#environment.metrics.uncleanablePartitions.value++
       this.#logger.error(
         { topic, partition, error },
         'compaction of this log failed, and is disabled until the next start',

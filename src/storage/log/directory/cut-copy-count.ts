@@ -46,7 +46,7 @@ export class CutCopyCount {
 
   /** Never rejects: a fault of the disk is left to the next write. */
   async recount(logDirectories: readonly string[]): Promise<void> {
-    const { platform, probe } = this.#environment
+    const { platform, metrics } = this.#environment
     for (const directory of logDirectories.filter((each) => !this.#listed.has(each))) {
       const copies = await listCutCopies(platform.files, directory).catch(() => undefined)
       if (copies !== undefined) this.#listed.add(directory)
@@ -55,7 +55,7 @@ export class CutCopyCount {
     for (const [path, watched] of this.#watched) {
       const isThere = (await platform.files.kindOf(path).catch(() => 'unknown')) !== undefined
       const counts = isThere && (await this.#mayHoldMore(watched).catch(() => true))
-      probe.strayLogs.value += Number(counts) - Number(watched.isCounted)
+      metrics.strayLogs.value += Number(counts) - Number(watched.isCounted)
       watched.isCounted = counts
       if (!isThere) this.#watched.delete(path)
     }

@@ -199,8 +199,8 @@ export class DamageResponse {
   }
 
   #notePatched(partition: string, file: string, { position, bytes }: Patch): void {
-    const { probe, logger } = this.#options.environment
-    probe.repairs.value++
+    const { metrics, logger } = this.#options.environment
+    metrics.repairs.value++
     logger.warn({ partition, file, position, bytes: bytes.length }, 'damaged batches replaced with a sound copy')
   }
 }

@@ -10,9 +10,9 @@ import { minSegmentCountOf } from '../integrity/removed-segments.ts'
 import type { Journal } from '../journal/journal.ts'
 import { LocalLog } from '../local-log.ts'
 import { ownsEntry } from '../log-share.ts'
+import { countingDown } from '../metrics.ts'
 import { parsePartitionName } from '../own-files.ts'
 import { type LoadedLog, loadPartition } from '../partition-loader.ts'
-import { countingDown } from '../probe.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { DirectoryRemover } from '../removal/directory-remover.ts'
 import { hasRecords, PartitionFiles } from '../segments/partition-files.ts'
@@ -181,7 +181,7 @@ export class Loader {
     if (!directory.isIntact) for (const name of names) marks.doubt(name, 'directory')
     this.#isLoading = true
     try {
-      await countingDown(environment.probe.partitionsToRecover, names.length, (step) =>
+      await countingDown(environment.metrics.partitionsToRecover, names.length, (step) =>
         forEachBounded(names, maxConcurrentLogs, (name) => this.#loadOrFail(name, isClean, hintFor).then(step)),
       )
       // The counts of segments must be gone before a log changes.

@@ -269,7 +269,7 @@ export class LogDirectory implements LogHost {
     await this.marks.save()
     await this.checkpoints.saveAll()
     if (end !== undefined) await this.reload(name)
-    this.#environment.probe.repairs.value++
+    this.#environment.metrics.repairs.value++
     return undefined
   }
 

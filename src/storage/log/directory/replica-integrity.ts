@@ -79,7 +79,7 @@ export class ReplicaIntegrity {
     if (directory?.isOnline !== true || this.#openIn(name) !== undefined) return
     directory.marks.stopAwaitingRepair(name)
     await directory.guard(() => directory.reload(name))
-    if (directory.replicas.fault(name) === undefined) this.#environment.probe.damagedLogs.value--
+    if (directory.replicas.fault(name) === undefined) this.#environment.metrics.damagedLogs.value--
   }
 
   /** True if the replica is offline only because some of its files were removed. */
@@ -137,7 +137,7 @@ export class ReplicaIntegrity {
         await directory.guard(() => releaseDamaged(this.#environment, path, name, 'deleted'))
       marks.forget(name)
     }
-    if (this.#environment.probe.damagedLogs.value > 0) this.countDamaged()
+    if (this.#environment.metrics.damagedLogs.value > 0) this.countDamaged()
   }
 
   /**
@@ -221,7 +221,7 @@ export class ReplicaIntegrity {
   }
 
   countDamaged(): void {
-    this.#environment.probe.damagedLogs.value = this.#directories.flatMap((each) => this.damagedIn(each)).length
+    this.#environment.metrics.damagedLogs.value = this.#directories.flatMap((each) => this.damagedIn(each)).length
   }
 }
 

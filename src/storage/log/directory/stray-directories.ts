@@ -52,11 +52,11 @@ export class StrayDirectories {
     if (entries === undefined) return
     const present = new Set(entries.map(({ name }) => name))
     for (const name of names)
-      if (!present.has(name) && this.#names.delete(name)) this.#environment.probe.strayLogs.value--
+      if (!present.has(name) && this.#names.delete(name)) this.#environment.metrics.strayLogs.value--
   }
 
   #add(name: string): void {
-    if (!this.#names.has(name)) this.#environment.probe.strayLogs.value++
+    if (!this.#names.has(name)) this.#environment.metrics.strayLogs.value++
     this.#names.add(name)
   }
 }

@@ -22,7 +22,7 @@ import type { LogEnvironment } from '../environment.ts'
 import { EpochCache } from '../epoch-cache.ts'
 import { DamagedLogError, EpochMismatchError } from '../errors.ts'
 import type { LoadOptions } from '../load-options.ts'
-import { countingDown } from '../probe.ts'
+import { countingDown } from '../metrics.ts'
 import { BufferedFile } from '../segments/buffered-file.ts'
 import type { PartitionFiles } from '../segments/partition-files.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -62,7 +62,7 @@ export function inspectSegments(
   const syncedOffset = syncedBelow(log)
   const stored = new EpochCache()
   stored.load(epochs.entries)
-  return countingDown(environment.probe.segmentsToRecover, segments.length, async (step) => {
+  return countingDown(environment.metrics.segmentsToRecover, segments.length, async (step) => {
     const inspected: InspectedSegment[] = []
     for (const [index, segment] of segments.entries()) {
       const nextOffset = segments[index + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
@@ -141,7 +141,7 @@ async function scanSegment(
   epochs: EpochCache,
   stored: EpochCache,
 ): Promise<ScannedSegment> {
-  environment.probe.recoveredSegments.value++
+  environment.metrics.recoveredSegments.value++
   // The scrubber reads past the page cache, so the cache may hold sound bytes of a damaged segment.
   let unsyncedFrom = segment.baseOffset === checkFrom ? 0 : Number.POSITIVE_INFINITY
   const note = (view: BatchView, position: number) => {

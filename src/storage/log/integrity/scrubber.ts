@@ -115,12 +115,12 @@ export class Scrubber {
   }
 
   async #scrub(log: LocalLog, baseOffset: number): Promise<void> {
-    const { probe } = this.#options.environment
+    const { metrics } = this.#options.environment
     const readerOf = (segment: Segment) => {
       const isActive = segment === log.segments.at(-1)
       const read = async (target: Uint8Array, position: number) => {
         await this.#pace.io(target.length, this.#stop.signal)
-        probe.scrubbedBytes.value += target.length
+        metrics.scrubbedBytes.value += target.length
         // The last bytes of the active segment may be in memory only.
         const readNow = () =>
           isActive ? segment.log.read(target, position) : this.#readBlocks(segment.log.path, target, position)

@@ -228,7 +228,7 @@ export class Journal {
       if (file === undefined || this.#builder === undefined || this.#builder.isEmpty) return
       const { position } = file
       const bytes = this.#builder.finish(file.salt, position, this.#lastSynced)
-      this.#environment.probe.journalBytes.value += bytes.length
+      this.#environment.metrics.journalBytes.value += bytes.length
       if (commit.isDurable) {
         this.#committing = this.#writeDurably(file, bytes, commit, fences).catch(this.#onError)
       } else {
@@ -265,7 +265,7 @@ export class Journal {
 
   async #writeDurably(file: JournalFile, bytes: Buffer, commit: OpenCommit, fences: readonly Fence[]): Promise<void> {
     assert(this.#committing === undefined, 'one commit runs at a time')
-    const { platform, probe, scheduler } = this.#environment
+    const { platform, metrics, scheduler } = this.#environment
     const startedMs = platform.clock.monotonic()
     const sync = scheduler.watch?.begin()
     const { disk } = this.#host
@@ -283,7 +283,7 @@ export class Journal {
       if (sync !== undefined) scheduler.watch?.end(sync)
       if (running !== undefined) disk.endCommit(running, bytes.length)
     }
-    probe.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
+    metrics.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
     this.#lastSynced = { fileNumber: file.number, position }
     this.#committing = undefined
     // The disk works on the next commit while the responses of this one are sent.
@@ -392,7 +392,7 @@ export class Journal {
     const reused = await JournalFile.open(this.#environment.platform, this.#directory, this.#nextNumber(), sealed)
     this.#files = [next, reused]
     this.#sealedMembers = new Set()
-    this.#environment.probe.journalCheckpoints.value++
+    this.#environment.metrics.journalCheckpoints.value++
     // Checkpoints may follow each other for as long as the load lasts, and then no other check runs.
     if (!this.#isStopped && !(await this.#hasSpace())) await this.#retire()
   }

@@ -8,7 +8,7 @@ import {
 } from '../../../foundation/platform/index.ts'
 import type { BatchView } from '../../../foundation/protocol/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
-import type { LogProbe } from '../probe.ts'
+import type { LogMetrics } from '../metrics.ts'
 import { producerBytes } from './producer-table.ts'
 import { RefusedProducers } from './refused-producers.ts'
 
@@ -55,7 +55,7 @@ export interface HeldProducers {
 interface ProducerMemoryOptions extends Time {
   readonly heap: HeapBudget
   readonly logger: Logger
-  readonly probe: LogProbe
+  readonly metrics: LogMetrics
 }
 
 interface ProducerSettings {
@@ -121,7 +121,7 @@ export class ProducerMemory {
   /** A log's producers have changed by `bytes` and by `count`. */
   onResized(log: HeldProducers, bytes: number, count: number): void {
     this.#account.add(bytes)
-    this.#options.probe.producerIds.value += count
+    this.#options.metrics.producerIds.value += count
     if (log.count === 0) this.#logs.delete(log)
     else if (log.count === count) this.#logs.add(log)
   }
@@ -249,11 +249,11 @@ export class ProducerMemory {
 
   #forgetOldest(log: HeldProducers, arrival: number): void {
     if (!log.forgetOldest(arrival)) return
-    const { clock, logger, probe } = this.#options
-    probe.forgottenProducers.value++
+    const { clock, logger, metrics } = this.#options
+    metrics.forgottenProducers.value++
     if (clock.monotonic() - this.#warnedMs < warningIntervalMs) return
     this.#warnedMs = clock.monotonic()
-    const fields = { producers: probe.producerIds.value, bytes: this.#account.bytes }
+    const fields = { producers: metrics.producerIds.value, bytes: this.#account.bytes }
     logger.warn(fields, 'memory is short: forgetting idle producers before producer.id.expiration.ms')
   }
 }

@@ -82,7 +82,7 @@ export class LogReader {
     if (fetchOffset >= endOffset) return nothingRead
     const cached = this.#tail.read(fetchOffset, endOffset, maxBytes, minOneBatch)
     if (cached !== undefined) {
-      this.#environment.probe.tailReadBytes.value += cached.sizeBytes
+      this.#environment.metrics.tailReadBytes.value += cached.sizeBytes
       return cached
     }
     const active = this.#store.segments.at(-1)
@@ -108,7 +108,7 @@ export class LogReader {
     try {
       const found = active.readSync(options)
       if (this.#hasMissed(fetchOffset, found?.bytes.length ?? 0, startedMs))
-        this.#environment.probe.slowBlockingReads.value++
+        this.#environment.metrics.slowBlockingReads.value++
       if (found === null) return undefined
       return found === undefined ? nothingRead : this.#result(this.#checked(options, active, found))
     } catch (error) {
@@ -242,7 +242,7 @@ export class LogReader {
       found.release()
       return nothingRead
     }
-    this.#environment.probe.fileReadBytes.value += sizeBytes
+    this.#environment.metrics.fileReadBytes.value += sizeBytes
     return { chunks: [found.bytes], sizeBytes, release: found.release }
   }
 

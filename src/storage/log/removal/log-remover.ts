@@ -201,7 +201,7 @@ export class LogRemover {
 
   async #keepFrom(offset: Offset, isCommitted: boolean): Promise<void> {
     const { environment, store } = this.#parts
-    const { logger, probe } = environment
+    const { logger, metrics } = environment
     const keptIn = await keepRecords(environment, store.segments, 'truncated', offset)
     if (keptIn === undefined) return
     const fields = {
@@ -212,7 +212,7 @@ export class LogRemover {
       advice: setAsideAdvice,
     }
     if (!isCommitted) return logger.warn(fields, 'records truncated that may have been acknowledged: a copy is kept')
-    probe.keptTruncations.value++
+    metrics.keptTruncations.value++
     logger.warn(fields, 'committed records truncated, because the leader lacks them: a copy is kept')
   }
 

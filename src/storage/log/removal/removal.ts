@@ -147,11 +147,11 @@ export interface RemovalTarget extends TopicPartition {
 
 interface Observers {
   readonly logger: Logger
-  readonly probe: { countRemoval(cause: string): void }
+  readonly metrics: { countRemoval(cause: string): void }
 }
 
 /** Returns false, with a warning, if the cause may not remove these records. Call it in the turn that begins the removal. */
-export function admit({ logger, probe }: Observers, log: RemovalTarget, removal: Removal): boolean {
+export function admit({ logger, metrics }: Observers, log: RemovalTarget, removal: Removal): boolean {
   const { topic, partition, logStartOffset, logEndOffset, highWatermark } = log
   const fields = { topic, partition, ...removal, logStartOffset, logEndOffset, highWatermark }
   const reason = refusalOf(log, removal)
@@ -159,7 +159,7 @@ export function admit({ logger, probe }: Observers, log: RemovalTarget, removal:
     logger.warn({ ...fields, reason }, 'removal of records refused')
     return false
   }
-  probe.countRemoval(removal.cause)
+  metrics.countRemoval(removal.cause)
   logger[logEndOffset > logStartOffset ? 'info' : 'debug'](fields, 'removing records')
   return true
 }

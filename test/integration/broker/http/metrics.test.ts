@@ -140,7 +140,7 @@ describe('/metrics of one node', () => {
     await expect(produceBatch(client, 'invented', 0, batchOf(1))).rejects.toThrow()
     seen = await scrape()
     expect(new Set(seen.samples.flatMap(({ labels }) => labels.topic ?? []))).toEqual(new Set(['__consumer_offsets']))
-    expect([...node.instruments.replicas!.probe.topics.keys()]).toEqual(['__consumer_offsets'])
+    expect([...node.instruments.replicas!.metrics.topics.keys()]).toEqual(['__consumer_offsets'])
     expect(seen.sum(`${traffic}_totalproducerequestspersec_total`, { topic: '' })).toBe(2)
   })
 

@@ -1,6 +1,6 @@
 /** A queue with default options, and every kind of job that stores something. */
 import { connectOn } from '../../../../src/client/api/client.ts'
-import { type Cluster, latest, probeOffsets } from '../../../../src/client/engine/index.ts'
+import { type Cluster, latest, tryListOffsets } from '../../../../src/client/engine/index.ts'
 import type { AddOptions } from '../../../../src/client/queue/index.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { workOn } from '../../../../src/client/queue/worker.ts'
@@ -65,7 +65,7 @@ export async function openTasks(stage: Stage, cluster: Cluster, writes: TimedWri
   const place = { topic: schedule, partition: 0 }
   const endOffset = () =>
     cluster.retrying(async () => {
-      const answer = (await probeOffsets(cluster, [place], latest, 0)).get(partitionName(place))!
+      const answer = (await tryListOffsets(cluster, [place], latest, 0)).get(partitionName(place))!
       if (typeof answer !== 'number') throw answer
       return answer
     })

@@ -4,7 +4,7 @@ import {
   createTopics,
   earliest,
   expectNoError,
-  probeOffsets,
+  tryListOffsets,
 } from '../../../../src/client/engine/index.ts'
 import { type Offset, partitionName, RookeryError } from '../../../../src/foundation/base/index.ts'
 import { scheduleHeaders } from '../../../../src/foundation/jobs/index.ts'
@@ -160,7 +160,7 @@ export class Writer {
       ? [0, 1].map((partition) => ({ topic: 'expiring', partition }))
       : []
     return await this.#cluster.retrying(async () => {
-      const answers = await probeOffsets(this.#cluster, partitions, earliest, 0)
+      const answers = await tryListOffsets(this.#cluster, partitions, earliest, 0)
       for (const answer of answers.values()) if (typeof answer !== 'number') throw answer
       return answers as Map<string, Offset>
     })

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deferred } from '../../../../src/foundation/base/index.ts'
 import { KafkaServer, type RequestResult, type ResponseLoan } from '../../../../src/foundation/network/index.ts'
-import { NetworkProbe } from '../../../../src/foundation/network/probe.ts'
+import { NetworkMetrics } from '../../../../src/foundation/network/metrics.ts'
 import { type LogFields, type Logger, Metrics } from '../../../../src/foundation/telemetry/index.ts'
 import { until } from '../../../support/condition.ts'
 import { requestHandlerOf, type StatelessHandler } from '../../../support/fakes/answering-server.ts'
@@ -109,7 +109,7 @@ function texts(socket: MemorySocket): string[] {
 }
 
 test('a request does not keep its answer alive once that is written', async () => {
-  const recorded = vi.spyOn(NetworkProbe.prototype, 'recordRequest')
+  const recorded = vi.spyOn(NetworkMetrics.prototype, 'recordRequest')
   onTestFinished(() => recorded.mockRestore())
   const answer = answerOf('large')
   const { network } = await serve({ ...echo, handle: () => answer })

@@ -181,7 +181,7 @@ export function setUp(changes: Partial<TieredSettings> = {}, objects: Objects = 
   }
   const storage = createTieredStorage({
     ...{ platform, store, settings, clusterId: 'shop', logger: silentLogger },
-    probe: {
+    metrics: {
       ...{ onCopyError: onError, onFetchError: onError, onDeleteError: onError, onDelete: () => void counts.deletes++ },
       onCopy: (_, sizeBytes) => {
         counts.copiedBytes += sizeBytes

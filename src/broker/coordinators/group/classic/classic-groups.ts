@@ -3,7 +3,7 @@ import type { Now, Ticket } from '../../runtime/index.ts'
 import type { GroupConfig } from '../config.ts'
 import { Effects, joinKey, type RebalanceReason, sessionKey, shown, syncKey } from '../effects.ts'
 import type { GroupTable } from '../group-table.ts'
-import type { GroupProbe } from '../probe.ts'
+import type { GroupMetrics } from '../metrics.ts'
 import type {
   HeartbeatRequest,
   HeartbeatResponse,
@@ -45,10 +45,10 @@ interface RebalanceCause {
 export class ClassicGroups {
   readonly #config: GroupConfig
   readonly #groups: GroupTable
-  readonly #probe: GroupProbe | undefined
+  readonly #metrics: GroupMetrics | undefined
 
-  constructor(config: GroupConfig, groups: GroupTable, probe?: GroupProbe) {
-    this.#probe = probe
+  constructor(config: GroupConfig, groups: GroupTable, metrics?: GroupMetrics) {
+    this.#metrics = metrics
     this.#config = config
     this.#groups = groups
   }
@@ -242,7 +242,7 @@ export class ClassicGroups {
 
   #prepareRebalance(group: ClassicGroup, cause: RebalanceCause, effects: Effects): void {
     const { groupId, generation } = group
-    if (this.#probe) this.#probe.begunRebalances.value++
+    if (this.#metrics) this.#metrics.begunRebalances.value++
     effects.news.push({
       message: 'group rebalance began',
       fields: {
@@ -320,7 +320,7 @@ export class ClassicGroups {
 
   #tellEnded({ groupId, members, protocolName, leaderId }: ClassicGroup, generation: number, effects: Effects): void {
     const isEmpty = members.size === 0
-    if (this.#probe) this.#probe.completedRebalances.value++
+    if (this.#metrics) this.#metrics.completedRebalances.value++
     effects.news.push({
       message: 'group rebalance ended',
       fields: {

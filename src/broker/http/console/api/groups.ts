@@ -15,10 +15,10 @@ import {
   type OffsetReset,
   parseResetTarget,
   planReset,
-  probeOffsets,
   type Range,
   readersOf,
   surveyGroups,
+  tryListOffsets,
 } from '../../../../client/engine/index.ts'
 import { requireNoSkippedJobs } from '../../../../client/jobs/index.ts'
 import { partitionName, RookeryError, type TopicPartition } from '../../../../foundation/base/index.ts'
@@ -140,7 +140,7 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
 /** The function counts the offsets from a committed one on that were deleted. Nobody can read them, so they are no lag. */
 async function deletedCounter(cluster: Cluster, topicPartitions: readonly TopicPartition[]) {
   const distinct = new Map(topicPartitions.map((each) => [partitionName(each), each]))
-  const firsts = await probeOffsets(cluster, [...distinct.values()], earliest)
+  const firsts = await tryListOffsets(cluster, [...distinct.values()], earliest)
   return (topicPartition: TopicPartition, committedOffset: number | null): number => {
     const first = firsts.get(partitionName(topicPartition))
     return typeof first === 'number' ? Math.max(0, first - (committedOffset ?? first)) : 0
@@ -150,7 +150,7 @@ async function deletedCounter(cluster: Cluster, topicPartitions: readonly TopicP
 /** The records of the partitions that a member reads, and in which the group has never committed. */
 async function uncommittedRanges(cluster: Cluster, { offsets }: GroupDescription): Promise<Range[]> {
   const assigned = offsets.filter((each) => each.committedOffset === null && each.memberId !== null && each.endOffset)
-  const firsts = await probeOffsets(cluster, assigned, earliest)
+  const firsts = await tryListOffsets(cluster, assigned, earliest)
   return assigned.flatMap(({ topic, partition, endOffset }) => {
     const nextOffset = firsts.get(partitionName({ topic, partition }))
     return typeof nextOffset === 'number' && nextOffset < endOffset!
@@ -164,7 +164,7 @@ async function withAllPartitions(cluster: Cluster, found: GroupDescription): Pro
   if (found.uncommittedPartitions === 0) return found
   const listed = new Set(found.offsets.map((each) => partitionName(each)))
   const others = (await allPartitionsOf(cluster, found.offsets)).filter((each) => !listed.has(partitionName(each)))
-  const ends = await probeOffsets(cluster, others, latest)
+  const ends = await tryListOffsets(cluster, others, latest)
   const added = others.map((each) => {
     const end = ends.get(partitionName(each))
     return {
@@ -182,7 +182,7 @@ function findStalls(rows: readonly Pick<GroupLag, 'groupId'>[], { stalls, withCl
   const hasRecord = (range: Range) =>
     withClient(async (cluster) => {
       // A read beyond the start of an open transaction would wait for its end.
-      const stableOffset = (await probeOffsets(cluster, [range], latest)).get(partitionName(range))
+      const stableOffset = (await tryListOffsets(cluster, [range], latest)).get(partitionName(range))
       if (typeof stableOffset !== 'number' || stableOffset <= range.nextOffset) return false
       const stable = { ...range, endOffset: Math.min(range.endOffset, stableOffset) }
       const endMs = platform.clock.monotonic() + maxCheckMs

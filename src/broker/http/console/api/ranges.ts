@@ -3,8 +3,8 @@ import {
   earliest,
   latest,
   missingText,
-  probeOffsets,
   type Range,
+  tryListOffsets,
 } from '../../../../client/engine/index.ts'
 import { partitionName, type TopicPartition, UsageError } from '../../../../foundation/base/index.ts'
 import type { Input } from './input.ts'
@@ -36,9 +36,9 @@ export async function readableRanges(
   }
   // High watermarks are asked for before the ends, so that a record that arrives between the two is not counted.
   const [highWatermarks, firsts, ends] = await Promise.all([
-    probeOffsets(cluster, cluster.isolationLevel === 1 ? led : [], latest, 0),
-    probeOffsets(cluster, led, earliest),
-    probeOffsets(cluster, led, latest),
+    tryListOffsets(cluster, cluster.isolationLevel === 1 ? led : [], latest, 0),
+    tryListOffsets(cluster, led, earliest),
+    tryListOffsets(cluster, led, latest),
   ])
   let unstable = 0
   const ranges: Range[] = []

@@ -1,4 +1,4 @@
-import { type Cluster, type FetchedRecord, probeOffsets, type Range } from '../../../../client/engine/index.ts'
+import { type Cluster, type FetchedRecord, type Range, tryListOffsets } from '../../../../client/engine/index.ts'
 import { partitionName } from '../../../../foundation/base/index.ts'
 import type { Platform } from '../../../../foundation/platform/index.ts'
 import type { Decode } from './decoding.ts'
@@ -138,7 +138,7 @@ function rankOf(matches: readonly { readonly timestamp: number }[], isNewestFirs
 async function scansWithNewer(cluster: Cluster, scans: readonly Scan[], timestamp: number): Promise<Scan[]> {
   const ranges = scans.map((scan) => scan.rest)
   // A negative number would ask for an end of the log.
-  const firsts = await probeOffsets(
+  const firsts = await tryListOffsets(
     cluster,
     ranges,
     BigInt(Math.max(0, Math.min(timestamp + 1, Number.MAX_SAFE_INTEGER))),

@@ -29,8 +29,8 @@ export function traffic(input: Input, context: CallContext): Promise<Traffic> {
     const sumOf = (field: 'written' | 'partitionCount') => sums.reduce((sum, each) => sum + each[field], 0)
     const { nodeId } = node.config
     // `measureOffsets` has refreshed the counters of the other data threads.
-    const probe = node.instruments.replicas?.probe
-    const counters = topic ? probe?.topics.get(topic.name) : probe?.allTopics
+    const metrics = node.instruments.replicas?.metrics
+    const counters = topic ? metrics?.topics.get(topic.name) : metrics?.allTopics
     return {
       messages: history.addTotal(`written/${key}`, sumOf('written'), sumOf('partitionCount'), isRepeat),
       nodeId,

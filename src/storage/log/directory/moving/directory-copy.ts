@@ -98,7 +98,7 @@ export class DirectoryCopy {
   }
 
   async #updateFile(name: string, source: FileHandle, pace: CopyPace): Promise<void> {
-    const { platform, buffers, scheduler, probe, pageCache } = this.#environment
+    const { platform, buffers, scheduler, metrics, pageCache } = this.#environment
     const end = source.sizeSync()
     if (this.#verified.get(name) === end) return
     const target = await platform.files.open(join(this.path, name), 'create')
@@ -121,7 +121,7 @@ export class DirectoryCopy {
           foundBytes = at
         }
         if (!isSame) await target.write([chunk], at)
-        if (!isSame) probe.movedBytes.value += chunk.length
+        if (!isSame) metrics.movedBytes.value += chunk.length
         this.#sizes.set(name, Math.max(foundBytes, at + chunk.length))
         pageCache.add(2 * chunk.length)
         unsyncedBytes += chunk.length

@@ -122,7 +122,7 @@ export class LogMoves {
     const { topic, partition } = log
     const logger = environment.logger.child({ topic, partition, from: source.path, to: target.path })
     logger.info({ sizeBytes: log.sizeBytes }, 'moving log to another directory')
-    environment.probe.movingPartitions.value++
+    environment.metrics.movingPartitions.value++
     try {
       await log.withoutCleaning(() => moveLog(move))
       logger.info({ logEndOffset: log.logEndOffset }, 'log has moved to another directory')
@@ -135,7 +135,7 @@ export class LogMoves {
       logger.error({ error: messageOf(error), outcome }, 'log cannot move to another directory')
       if (log.isOnline) await Promise.allSettled([source.notes.set(name, undefined), this.#discard(name)])
     } finally {
-      environment.probe.movingPartitions.value--
+      environment.metrics.movingPartitions.value--
     }
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { ShareMetrics } from '../../../../../src/broker/coordinators/share/metrics.ts'
 import { PartitionLeader } from '../../../../../src/broker/coordinators/share/partition-leader.ts'
-import { ShareProbe } from '../../../../../src/broker/coordinators/share/probe.ts'
 import { SharePartition } from '../../../../../src/broker/coordinators/share/share-partition.ts'
 import { emptyImage } from '../../../../../src/control-plane/metadata/index.ts'
 import { zeroUuid } from '../../../../../src/foundation/base/index.ts'
@@ -14,7 +14,7 @@ test('an offset beyond the end of the log cannot be cancelled, because its later
   const parts = {
     platform,
     ruleTime: platform,
-    probe: new ShareProbe(new Metrics()),
+    probe: new ShareMetrics(new Metrics()),
     brokers: { image: () => emptyImage },
     replicas: { leads: () => true },
     groupSettings: () => ({ shareRecordLockDurationMs: 30_000, shareDeliveryCountLimit: 5 }),

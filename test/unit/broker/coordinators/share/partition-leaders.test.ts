@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { ShareMetrics } from '../../../../../src/broker/coordinators/share/metrics.ts'
 import { PartitionLeaders } from '../../../../../src/broker/coordinators/share/partition-leaders.ts'
-import { ShareProbe } from '../../../../../src/broker/coordinators/share/probe.ts'
 import { refused, type StateCall, type StateInput } from '../../../../../src/broker/coordinators/share/state-calls.ts'
 import { ShareStateMachine } from '../../../../../src/broker/coordinators/share/state-machine.ts'
 import { zeroUuid } from '../../../../../src/foundation/base/index.ts'
@@ -28,7 +28,7 @@ async function setUp() {
     platform,
     ruleTime: platform,
     states,
-    probe: new ShareProbe(new Metrics()),
+    probe: new ShareMetrics(new Metrics()),
     brokers: { image: () => ({ topics: { byId: () => ({ name: 'jobs', partitions: [replica] }) } }) },
     replicas: { led: () => replica, leads: () => true },
     groupSettings: () => ({ shareDeliveryCountLimit: 5 }),

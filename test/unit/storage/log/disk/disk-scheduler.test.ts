@@ -5,7 +5,7 @@ import { DiskScheduler } from '../../../../../src/storage/log/disk/disk-schedule
 import { createDiskTable, DiskTally } from '../../../../../src/storage/log/disk/disk-tally.ts'
 import { DiskWatch } from '../../../../../src/storage/log/disk/disk-watch.ts'
 import type { DiskUser } from '../../../../../src/storage/log/index.ts'
-import { LogProbe } from '../../../../../src/storage/log/probe.ts'
+import { LogMetrics } from '../../../../../src/storage/log/metrics.ts'
 import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { appended, batchOf, openLog, openLogs } from '../support.ts'
 
@@ -22,7 +22,7 @@ function setUp() {
     const tally = new DiskTally({ table, directory: 0, thread, threadCount: 2 })
     return new DiskScheduler({
       platform,
-      probe: new LogProbe(metrics),
+      metrics: new LogMetrics(metrics),
       tally,
       journalMode: 'auto',
       directSyncBytes: 65_536,
@@ -148,7 +148,7 @@ test('a thread that starts after the commits of another still gets its turns', a
   const tally = new DiskTally({ table, directory: 0, thread: 1, threadCount: 2 })
   const late = new DiskScheduler({
     platform,
-    probe: new LogProbe(new Metrics()),
+    metrics: new LogMetrics(new Metrics()),
     tally,
     journalMode: 'auto',
     directSyncBytes: 65_536,

@@ -9,7 +9,7 @@ import { journalKey } from '../../../../../src/storage/log/journal/format.ts'
 import { Journal, type OpenCommit } from '../../../../../src/storage/log/journal/journal.ts'
 import { listJournalFiles } from '../../../../../src/storage/log/journal/journal-file.ts'
 import { readJournal } from '../../../../../src/storage/log/journal/replay.ts'
-import { LogProbe } from '../../../../../src/storage/log/probe.ts'
+import { LogMetrics } from '../../../../../src/storage/log/metrics.ts'
 import { turn } from '../../../../support/condition.ts'
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
 import { recordingLogger } from '../../../broker/coordinators/runtime/support.ts'
@@ -63,7 +63,7 @@ async function closedJournal(share?: { index: number; count: number }) {
   }
   const host = { disk, fail: vi.fn(), markJournal: idle() }
   const watch = { begin: () => 'sync', end: vi.fn() }
-  const [logger, probe] = [recordingLogger(), new LogProbe(new Metrics())]
+  const [logger, probe] = [recordingLogger(), new LogMetrics(new Metrics())]
   let draws = 0
   const platform = { files, clock: time, timers: time, random: { int: () => 1000 * draws++ } }
   const environment = { platform, logger, probe, journalLimits, share, scheduler: { watch } }

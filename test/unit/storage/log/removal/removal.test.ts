@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Metrics, silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
-import { LogProbe } from '../../../../../src/storage/log/probe.ts'
+import { LogMetrics } from '../../../../../src/storage/log/metrics.ts'
 import { admit, type Removal } from '../../../../../src/storage/log/removal/removal.ts'
 import { recordingLogger } from '../../../broker/coordinators/runtime/support.ts'
 
@@ -74,14 +74,14 @@ test.each<[string, Removal, Removal, Partial<typeof log>?]>([
   ['a deletion without evidence', { cause: 'deletion', evidence: undefined }, { cause: 'deletion', evidence: 'seen' }],
 ])('%s is refused', (_, refused, admitted, state = {}) => {
   const metrics = new Metrics()
-  const witnesses = { logger: silentLogger, probe: new LogProbe(metrics) }
+  const witnesses = { logger: silentLogger, metrics: new LogMetrics(metrics) }
   expect(admit(witnesses, { ...log, ...state }, refused)).toBe(false)
   expect(admit(witnesses, { ...log, ...state }, admitted)).toBe(true)
   expect(metrics.counter(`LogRemovals,cause=${admitted.cause}`).value).toBe(1)
 })
 
 test('an empty log may start over in the ISR, and only the removal of records is logged as news', () => {
-  const witnesses = { logger: recordingLogger(), probe: { countRemoval() {} } }
+  const witnesses = { logger: recordingLogger(), metrics: { countRemoval() {} } }
   admit(witnesses, { ...log, logEndOffset: 10 }, { cause: 'start-over', offset: 60, isEligible: true })
   admit(witnesses, log, { cause: 'reset' })
   expect(witnesses.logger.lines).toEqual(['debug removing records', 'info removing records'])

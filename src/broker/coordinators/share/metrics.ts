@@ -6,7 +6,7 @@ import type { Acknowledgement, JobTotals } from './share-partition.ts'
 const maxQueues = 10_000
 
 /** Counts the work of this broker's share partitions, under Kafka's names. */
-export class ShareProbe {
+export class ShareMetrics {
   readonly sessions: Gauge
   readonly expiredLocks: Counter
   readonly deadLetters: Counter

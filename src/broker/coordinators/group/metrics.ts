@@ -1,7 +1,7 @@
 import type { Counter, Metrics } from '../../../foundation/telemetry/index.ts'
 
 /** The metrics of the groups that this broker coordinates, under Kafka's names. */
-export class GroupProbe {
+export class GroupMetrics {
   readonly begunRebalances: Counter
   readonly completedRebalances: Counter
   /** See `idle-groups.ts`. */

@@ -7,7 +7,7 @@ import type { Ready } from './core/types.ts'
 const maxTimedWrites = 1000
 
 /** The metrics of one Raft member, under the names of Kafka's raft-metrics. */
-export class RaftProbe {
+export class RaftMetrics {
   readonly #core: RaftCore
   readonly #clock: Clock
   readonly #appended: Counter

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { RaftCore, Ready } from '../../../../src/control-plane/raft/index.ts'
-import { RaftProbe } from '../../../../src/control-plane/raft/probe.ts'
+import { RaftMetrics } from '../../../../src/control-plane/raft/metrics.ts'
 import { Metrics } from '../../../../src/foundation/telemetry/index.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { entry, membership, ready } from './storage/store-fixture.ts'
@@ -19,7 +19,7 @@ function probed(changes: object = {}) {
   }
   const [metrics, time] = [new Metrics(), new ManualTime()]
   time.advance(100)
-  return { core, metrics, time, probe: new RaftProbe(metrics, core as RaftCore, time) }
+  return { core, metrics, time, probe: new RaftMetrics(metrics, core as RaftCore, time) }
 }
 
 test.each([

@@ -15,7 +15,7 @@ export type ErrorCounts = readonly { readonly code: number; readonly count: numb
 const knownErrorFields = new WeakMap<ApiMessage['fields'], ErrorFields[]>()
 
 /** Counts the requests and error codes of one API, under Kafka's names. */
-export class ApiProbe {
+export class ApiMetrics {
   readonly #metrics: Metrics
   readonly #name: string
   readonly #response: ApiMessage

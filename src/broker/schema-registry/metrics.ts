@@ -1,6 +1,6 @@
 import type { Counter, Gauge, Histogram, Metrics } from '../../foundation/telemetry/index.ts'
 
-export class RegistryProbe {
+export class RegistryMetrics {
   readonly subjects: Gauge
   readonly versions: Gauge
   readonly schemas: Gauge

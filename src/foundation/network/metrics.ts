@@ -20,12 +20,12 @@ interface ConnectionQueues {
 }
 
 /** The metrics of a server's connections, under Kafka's names. */
-export class NetworkProbe {
+export class NetworkMetrics {
   readonly refused: Counter
   /** Connections refused by a connection limit. */
   readonly refusedConnections: Counter
   readonly #metrics: Metrics
-  readonly #listeners = new Map<string, ListenerProbe>()
+  readonly #listeners = new Map<string, ListenerMetrics>()
   /** By API key, and by kind. */
   readonly #phases = new Map<number | string, RequestPhases>()
 
@@ -48,8 +48,8 @@ export class NetworkProbe {
     }
   }
 
-  listener(name: string): ListenerProbe {
-    return this.#listeners.getOrInsertComputed(name, () => new ListenerProbe(this.#metrics, name))
+  listener(name: string): ListenerMetrics {
+    return this.#listeners.getOrInsertComputed(name, () => new ListenerMetrics(this.#metrics, name))
   }
 
   /** Only for requests that were served, so that a client cannot invent API keys. */
@@ -66,7 +66,7 @@ export class NetworkProbe {
   }
 }
 
-export class ListenerProbe {
+export class ListenerMetrics {
   readonly connections: Gauge
   readonly accepted: Counter
   readonly closed: Counter

@@ -2,7 +2,7 @@ import type { PartitionImage } from '../../control-plane/metadata/index.ts'
 import type { Counter, Gauge, Metrics } from '../../foundation/telemetry/index.ts'
 
 /** The metrics of the fetch sessions, under Kafka's names. */
-export class FetchSessionProbe {
+export class FetchSessionMetrics {
   readonly sessions: Gauge
   /** Over all sessions. */
   readonly partitions: Gauge
@@ -17,7 +17,7 @@ export class FetchSessionProbe {
 }
 
 /** Counts the traffic and the ISR changes of the replicas on this broker. */
-export class ReplicaProbe {
+export class ReplicaMetrics {
   /** Includes deleted topics. */
   readonly allTopics: TopicTraffic = new TopicTraffic()
   /** By name. A topic enters with its first replica here, and leaves when it is deleted. */

@@ -1,7 +1,7 @@
 import type { Counter, Metrics } from '../../../foundation/telemetry/index.ts'
 
 /** Counts the transactions that this broker has ended as their coordinator. */
-export class TransactionProbe {
+export class TransactionMetrics {
   readonly commits: Counter
   readonly aborts: Counter
 

@@ -1,7 +1,7 @@
 import { emptyImage, type MetadataDelta, type MetadataImage } from '../../../control-plane/metadata/index.ts'
 import { isTieredTopic } from '../../../foundation/config/index.ts'
 import type { Metrics } from '../../../foundation/telemetry/index.ts'
-import type { TieredProbe } from '../../../storage/tiered/index.ts'
+import type { TieredMetrics } from '../../../storage/tiered/index.ts'
 import type { TieredReplicaInfo } from '../../api/index.ts'
 
 const counterNames = [
@@ -24,7 +24,7 @@ const gauges: Readonly<Record<string, (led: readonly TieredReplicaInfo[]) => num
 }
 
 /** The metrics of tiered topics, under Kafka's names. They exist while their topic is tiered. */
-export class TieringProbe implements TieredProbe {
+export class TieringMetrics implements TieredMetrics {
   readonly #metrics: Metrics
   readonly #infoOf: (topic: string, partition: number) => TieredReplicaInfo | undefined
   readonly #topics = new Set<string>()

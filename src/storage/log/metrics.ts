@@ -8,7 +8,7 @@ interface DiskUseCounters {
 }
 
 /** The metrics of the logs of a node. */
-export class LogProbe {
+export class LogMetrics {
   /** Bytes appended by leaders and followers. */
   readonly appendedBytes: Counter
   /** Bytes written to copies of partitions that move from one directory to another. */
@@ -88,7 +88,7 @@ export class LogProbe {
       bytes: metrics.counter(`LogDiskBytes,use=${use}`),
       waitMs: metrics.counter(`LogDiskWaitMs,use=${use}`),
     })
-    this.diskUses = Object.fromEntries(diskUses.map((use) => [use, countersOf(use)])) as LogProbe['diskUses']
+    this.diskUses = Object.fromEntries(diskUses.map((use) => [use, countersOf(use)])) as LogMetrics['diskUses']
     this.slowBlockingReads = metrics.counter('LogSlowBlockingReads')
     // A metric without a series would be missing from a new node's scrape.
     metrics.counter('LogRemovals,cause=retention')
@@ -117,7 +117,7 @@ export interface RecoveryProgress {
 
 /** Progress of the `openLogManager` call that was given `metrics`. */
 export function recoveryProgress(metrics: Metrics): RecoveryProgress {
-  const { partitionsToRecover, segmentsToRecover } = new LogProbe(metrics)
+  const { partitionsToRecover, segmentsToRecover } = new LogMetrics(metrics)
   return { partitionsLeft: partitionsToRecover.value, segmentsLeft: segmentsToRecover.value }
 }
 

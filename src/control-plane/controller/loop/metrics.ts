@@ -2,7 +2,7 @@ import type { Clock } from '../../../foundation/platform/index.ts'
 import type { Histogram, Metrics } from '../../../foundation/telemetry/index.ts'
 
 /** Times the controller's decisions, under the names of Kafka's ControllerEventManager. */
-export class ControllerProbe {
+export class ControllerMetrics {
   readonly #clock: Clock
   readonly #queueUs: Histogram
   readonly #processingUs: Histogram

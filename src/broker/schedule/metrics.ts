@@ -33,7 +33,11 @@ const names: Readonly<Record<keyof SchedulerStatus, string>> = {
 }
 
 /** Registers the metrics of one partition. Returns the function that removes them. */
-export function probeScheduler(metrics: Metrics, { topic, partition }: TopicPartition, status: () => SchedulerStatus) {
+export function addSchedulerMetrics(
+  metrics: Metrics,
+  { topic, partition }: TopicPartition,
+  status: () => SchedulerStatus,
+) {
   const fields = Object.keys(names) as (keyof SchedulerStatus)[]
   const nameOf = (field: keyof SchedulerStatus) => `${names[field]},topic=${topic},partition=${partition}`
   for (const field of fields) metrics.reading(nameOf(field), () => status()[field])
