@@ -220,8 +220,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     shareGroups: groups.shareGroups,
     transactions,
     share,
-    surveySchedule: async (...input) =>
-      (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
+    scheduleStats: async (...input) =>
+      (await parts.schedules.stats(...input)) ?? (await threads.scheduleStats(...input)),
     scheduleLookups: {
       lookUp: async (...input) => (await parts.schedules.lookUp(...input)) ?? (await threads.lookUpJobs(...input)),
       change: async (...input) => (await parts.schedules.change(...input)) ?? (await threads.changeJobs(...input)),

@@ -20,7 +20,7 @@ export interface Comparison {
   readonly isConfirmed: boolean
 }
 
-interface Survey {
+interface Inquiry {
   readonly timers: Pick<Timers, 'set'>
   readonly addresses: readonly Address[]
   /** The wait for silent brokers. */
@@ -32,7 +32,7 @@ interface Survey {
 }
 
 /** Asks `addresses`, and every broker that a response lists. Among equal views `first` wins. */
-export function compareViews(first: BrokerView, survey: Survey): Promise<Comparison> {
+export function compareViews(first: BrokerView, inquiry: Inquiry): Promise<Comparison> {
   const { promise, resolve, reject } = Promise.withResolvers<Comparison>()
   const views = [first]
   const asked = new Set([addressText(first.address)])
@@ -51,7 +51,7 @@ export function compareViews(first: BrokerView, survey: Survey): Promise<Compari
       if (asked.has(addressText({ host, port }))) continue
       asked.add(addressText({ host, port }))
       pendingCount++
-      survey.ask({ host, port }).then(onResponse).catch(reject)
+      inquiry.ask({ host, port }).then(onResponse).catch(reject)
     }
     check()
   }
@@ -63,13 +63,13 @@ export function compareViews(first: BrokerView, survey: Survey): Promise<Compari
     askAll(view.metadata.brokers)
   }
   const timers = [
-    survey.timers.set(survey.silenceMs, () => {
+    inquiry.timers.set(inquiry.silenceMs, () => {
       isOverdue = true
       check()
     }),
-    survey.timers.set(survey.timeoutMs, () => resolve(compare(views))),
+    inquiry.timers.set(inquiry.timeoutMs, () => resolve(compare(views))),
   ]
-  askAll([...first.metadata.brokers, ...survey.addresses])
+  askAll([...first.metadata.brokers, ...inquiry.addresses])
   return promise.finally(() => {
     isOver = true
     for (const timer of timers) timer.cancel()

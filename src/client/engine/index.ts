@@ -66,7 +66,7 @@ export {
   takesWrites,
 } from './admin/diagnosis.ts'
 export { featuresOf, highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
-export { type GroupLag, groupLags, lagProblemsOf, listGroupLags, surveyGroups } from './admin/group-lags.ts'
+export { type GroupLag, groupLags, lagProblemsOf, listGroupLags, summarizeGroups } from './admin/group-lags.ts'
 export type { CommittedOffset, GroupListing } from './admin/groups.ts'
 export {
   allPartitionsOf,
@@ -134,7 +134,7 @@ export {
   describeTransaction,
   fenceProducer,
   listTransactions,
-  surveyOpenTransactions,
+  summarizeOpenTransactions,
   type TransactionDescription,
 } from './admin/transactions.ts'
 export {

@@ -13,7 +13,7 @@ import {
   RequestRefusedError,
   shareGroupsOf,
 } from '../engine/index.ts'
-import { askLeaders } from './job-surveys.ts'
+import { askLeaders } from './job-stats.ts'
 import { rangesOf } from './queue-records.ts'
 import { scheduleSettingsOf } from './queues.ts'
 

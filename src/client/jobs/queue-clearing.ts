@@ -41,7 +41,7 @@ import { releaseJob, releaseToken, termsJobOf } from './job-revival.ts'
 import { KeptRecords } from './kept-records.ts'
 import { callLeader, LeaderChanges, requireClearing } from './leader-changes.ts'
 import { headerOf, rangesOf, readRanges } from './queue-records.ts'
-import { type QueueSurvey, scheduleSettingsOf } from './queues.ts'
+import { type QueueStats, scheduleSettingsOf } from './queues.ts'
 
 export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
 export type ClearedState = (typeof clearedStates)[number]
@@ -71,14 +71,14 @@ const pendingPerStep = 2000
 /** Offsets are counted with those of open transactions, behind which a job may lie that was added before the call. */
 const readUncommitted = 0
 
-/** `cluster` must be `read_committed`, and `survey` must read failed jobs. */
+/** `cluster` must be `read_committed`, and `stats` must read failed jobs. */
 export async function clearJobs(
   cluster: Cluster,
-  survey: QueueSurvey,
+  stats: QueueStats,
   queue: ClearedQueue,
   state: ClearedState,
 ): Promise<Cleared> {
-  if (state === 'failed') return await clearFailed(cluster, survey, queue)
+  if (state === 'failed') return await clearFailed(cluster, stats, queue)
   return { cleared: await new Clearing(cluster, await requireClearable(cluster, queue, state), state).run() }
 }
 
@@ -156,9 +156,9 @@ async function askToClear(
   )
 }
 
-async function clearFailed(cluster: Cluster, survey: QueueSurvey, { groupId, topic }: ClearedQueue): Promise<Cleared> {
+async function clearFailed(cluster: Cluster, stats: QueueStats, { groupId, topic }: ClearedQueue): Promise<Cleared> {
   if (groupId === null) return { cleared: 0 }
-  const failed = await survey.failedList(groupId)
+  const failed = await stats.failedList(groupId)
   // Another group may have done these jobs, and would run their duplicates.
   const hasHolds = failed.countOf(groupId, topic) > 0 && (await hasScheduleTopic(cluster, topic))
   const found = hasHolds ? await readersOf(cluster, topic) : undefined
@@ -167,7 +167,7 @@ async function clearFailed(cluster: Cluster, survey: QueueSurvey, { groupId, top
   for (const jobs of failed.slices(groupId, topic)) {
     const { discarded, failures } = await discardJobs(cluster, groupId, jobs, { freesIds: !keepsIds })
     count += discarded.length
-    const list = await survey.failedList(groupId, { isFresh: true })
+    const list = await stats.failedList(groupId, { isFresh: true })
     // Another caller may have taken a job off the list since.
     const left = failures.find(({ name }) => list.named(groupId, name) !== undefined)
     if (left !== undefined) throw new UsageError(`Job ${left.name} was not cleared: ${left.error}`)

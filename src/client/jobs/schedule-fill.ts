@@ -1,5 +1,5 @@
 import { suggested } from '../../foundation/base/index.ts'
-import type { LeaderResponse } from './job-surveys.ts'
+import type { LeaderResponse } from './job-stats.ts'
 
 /** A limit that a schedule topic is near to, or has reached. */
 interface ScheduleFill {

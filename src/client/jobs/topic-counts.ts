@@ -1,12 +1,12 @@
 /** Counts and lists the jobs that a group has in its topic. A count is exact, or is marked as an upper bound, or is null. */
 import { chunksOf, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { keptName, lookupLimits, parseKeptValue } from '../../foundation/jobs/index.ts'
-import type { JobSurvey } from '../../foundation/protocol/index.ts'
+import type { JobStats } from '../../foundation/protocol/index.ts'
 import { type Cluster, earliest, latest, listOffsets } from '../engine/index.ts'
-import type { LeaderResponse } from './job-surveys.ts'
+import type { LeaderResponse } from './job-stats.ts'
 import type { KeptRecords } from './kept-records.ts'
 
-/** The unfinished offsets of a partition, for want of a survey. Null if they are unknown. */
+/** The unfinished offsets of a partition, for want of stats. Null if they are unknown. */
 export interface PartitionLag extends TopicPartition {
   readonly lag: number | null
   readonly isUnread?: true
@@ -26,7 +26,7 @@ export async function unreadLags(cluster: Cluster, partitions: readonly TopicPar
   }))
 }
 
-/** A partition without a survey is counted by its lag. */
+/** A partition without stats is counted by its lag. */
 export function countsOf(partitions: readonly PartitionLag[], responses: readonly LeaderResponse[], workers: number) {
   const sums = { waiting: 0, running: 0, retrying: 0, deleted: 0, isWaitingExact: true, isRetryingExact: true }
   const byPartition = new Map(responses.map((each) => [each.partition, each]))
@@ -57,11 +57,11 @@ export function countsOf(partitions: readonly PartitionLag[], responses: readonl
 }
 
 /**
- * Takes the cancelled jobs out of the surveys, since a group has those until a worker has passed over them. It also gives each
+ * Takes the cancelled jobs out of the stats, since a group has those until a worker has passed over them. It also gives each
  * listed retry its error. `lastCancelMs` is -1 if no job was cancelled: a job that reached the queue after it needs no look.
  */
 export async function withStates(records: KeptRecords, responses: readonly LeaderResponse[], lastCancelMs: number) {
-  const maybeCancelled = ({ state, timestamp }: JobSurvey['listed'][number]) =>
+  const maybeCancelled = ({ state, timestamp }: JobStats['listed'][number]) =>
     lastCancelMs >= 0 && (state === 'scheduled' || (state === 'waiting' && timestamp <= lastCancelMs))
   const names = responses
     .flatMap(({ jobs }) => jobs?.listed ?? [])

@@ -52,7 +52,7 @@ import { LiveGroups } from './live-groups.ts'
 import type { Mirror } from './mirror.ts'
 import { clusterFindings } from './permissions.ts'
 import { type Clusters, isFollowing } from './plan.ts'
-import { expiredCopyFindings, queuePartFindings } from './survey.ts'
+import { expiredCopyFindings, queuePartFindings } from './summary.ts'
 import { producerFindings } from './writers.ts'
 
 export interface Promotion extends Opened {

@@ -19,7 +19,7 @@ import { type Finding, findingText, isProblem, problem } from './finding.ts'
 import { readableStateFindings } from './lost-state.ts'
 import { missingUsers } from './permissions.ts'
 import { followedTopicOf, isFollowing, pairTopics, type Relation, viewFindings } from './plan.ts'
-import { expiredCopyFindings, survey } from './survey.ts'
+import { expiredCopyFindings, summarize } from './summary.ts'
 
 interface TopicStatus {
   readonly name: string
@@ -136,7 +136,7 @@ export async function mirrorStatus(
   }
   const differences = [
     ...states.filter((each) => !isProblem(each)),
-    ...(await survey(clusters, { pairs, unselected }, patterns)),
+    ...(await summarize(clusters, { pairs, unselected }, patterns)),
   ]
   return {
     topics,

@@ -9,7 +9,7 @@ import {
   type MessageInput,
 } from '../../../foundation/protocol/index.ts'
 import type { PartitionProgress } from '../../coordinators/group/index.ts'
-import type { SurveyBudget } from '../../coordinators/share/index.ts'
+import type { StatsBudget } from '../../coordinators/share/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
 import { lookUpJobs } from '../groups/job-lookups.ts'
@@ -17,7 +17,7 @@ import { refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
 import { distinct } from '../limits/distinct.ts'
 import { inTurns } from '../limits/in-turns.ts'
 
-const maxSurveyBytes = 16 * 1024 * 1024
+const maxStatsBytes = 16 * 1024 * 1024
 
 /**
  * DescribeShareGroupOffsets, 0 and 1.
@@ -30,7 +30,7 @@ const maxSurveyBytes = 16 * 1024 * 1024
  *
  * With the tagged field `asksLeader`, any broker counts the locks and the ended jobs of the named partitions. Only their
  * leader has any.
- * With `maxListedJobs` it also surveys their jobs, if the client may read the topic.
+ * With `maxListedJobs` it also counts and lists their jobs, if the client may read the topic.
  * With `asksDeletions` it tells instead how far the group had got before it was deleted.
  * With `jobLookups` it finds records of a schedule topic by their keys: see `groups/job-lookups.ts`.
  */
@@ -45,7 +45,7 @@ export const describeShareGroupOffsets = defineApi({
   async handle(request, context) {
     const asked = distinct(request.groups, ({ groupId }) => groupId)
     const maxListed = Math.min(request.maxListedJobs, jobListLimits.jobs)
-    const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes, isUnread: request.isUnread }
+    const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxStatsBytes, isUnread: request.isUnread }
     const responseOf = (group: AskedGroup) =>
       request.asksLeader
         ? request.asksDeletions
@@ -103,7 +103,7 @@ async function describe({ groupId, topics: asked }: AskedGroup, context: Request
 async function countLocks(
   { groupId, topics: asked }: AskedGroup,
   context: RequestContext,
-  budget: SurveyBudget | undefined,
+  budget: StatsBudget | undefined,
 ): Promise<DescribedGroup> {
   const { permissions, services } = context
   const topics: DescribedGroup['topics'][number][] = []
@@ -111,13 +111,13 @@ async function countLocks(
     const topic = services.coordination.image.topics.byName(topicName)
     if (topic === undefined || !permissions.authorize('describe', 'topic', topicName)) continue
     const { topicId } = topic
-    const survey = (partition: number) => {
+    const statsOf = (partition: number) => {
       if (budget === undefined || budget.bytes <= 0 || !permissions.has('read', 'topic', topicName)) return undefined
       if (scheduleTargetOf(services.coordination.image.configs.of('topic', topicName)) === undefined) {
-        return services.share.survey({ groupId, topicId, partition }, budget)
+        return services.share.stats({ groupId, topicId, partition }, budget)
       }
       budget.bytes -= budget.maxListed * (jobListLimits.idBytes + jobListLimits.valueBytes)
-      return services.surveySchedule?.(topicName, partition, budget.maxListed)
+      return services.scheduleStats?.(topicName, partition, budget.maxListed)
     }
     const count = async (partition: number) => {
       const counts = await services.share.countsOf({ groupId, topicId, partition })
@@ -130,12 +130,12 @@ async function countLocks(
         errorCode: ErrorCode.NONE,
         acquired,
         progress: { done, failed, longestLockMs },
-        jobs: (await survey(partition)) ?? null,
+        jobs: (await statsOf(partition)) ?? null,
       }
     }
     const known = [...new Set(indexes)].filter((index) => topic.partitions[index] !== undefined)
     const partitions = []
-    // One after the other, so that the surveys keep within their budget.
+    // One after the other, so that the stats keep within their budget.
     for (const partition of known) partitions.push(await count(partition))
     topics.push({ topicName, topicId, partitions })
   }

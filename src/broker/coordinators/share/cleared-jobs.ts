@@ -1,7 +1,7 @@
 /** Reads the jobs that `clear` has ended, so that its caller can free their ids without downloading them. */
 import { jobHeaders, maxJobIdBytes, termsJobIn } from '../../../foundation/jobs/index.ts'
 import type { ClearJobsResponse, KafkaRecord } from '../../../foundation/protocol/index.ts'
-import { BatchReader, headerOf, type ReaderParts } from './job-survey.ts'
+import { BatchReader, headerOf, type ReaderParts } from './job-stats.ts'
 import type { Offsets } from './offset-window.ts'
 
 export type ClearedJobs = Pick<ClearJobsResponse, 'nextRanges' | 'plainCount' | 'jobs'>

@@ -11,7 +11,7 @@
  *   delays.ts             the timers of jobs that wait for a retry
  *   group-limits.ts       the pause, the rate and the limit of running jobs of a whole group
  *   deletion-marks.ts     remembers how far deleted groups had got
- *   job-survey.ts         counts and lists the unfinished jobs, for the console and the commands
+ *   job-stats.ts          counts and lists the unfinished jobs, for the console and the commands
  *   cleared-jobs.ts       reads the ids of the jobs that `clear` has ended
  *   state-client.ts       calls the share coordinator, here or on another broker
  * On the leader of a partition of `__share_group_state`:
@@ -33,7 +33,7 @@
  *
  * docs/internals/share-groups.md has the reasons.
  */
-export type { SurveyBudget } from './job-survey.ts'
+export type { StatsBudget } from './job-stats.ts'
 export type { ShareOptions } from './options.ts'
 export type { ShareStateResult } from './ports.ts'
 export type { AcknowledgeRequest, PartitionResponse } from './requests.ts'

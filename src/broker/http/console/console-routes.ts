@@ -18,7 +18,7 @@ import { FailedLists } from './api/failed-lists.ts'
 import { History } from './api/history.ts'
 import { Input } from './api/input.ts'
 import { Stalls } from './api/stalls.ts'
-import { Surveys } from './api/surveys.ts'
+import { SummaryCache } from './api/summary-cache.ts'
 import { CallRefusedError } from './api/visitor.ts'
 import { pageFile } from './page-files.ts'
 
@@ -58,7 +58,7 @@ export class ConsoleRoutes {
       logger,
       history: new History(clock),
       stalls: new Stalls(clock),
-      surveys: new Surveys(node, clock),
+      summaries: new SummaryCache(node, clock),
       failedLists: new FailedLists(this.#pool, platform, this.#closed.signal),
     }
     this.#audit = new AuditLog(logger)

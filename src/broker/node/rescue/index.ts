@@ -3,7 +3,7 @@
  *
  *     rescue-quorum.ts     the rescue, the rejoin of the other survivors, and the reasons to refuse either
  *     stopped-node.ts      locks the node, and reads its metadata log
- *     survey.ts            asks the other nodes
+ *     node-summary.ts      asks the other nodes
  *     stored-records.ts    compares the node's partitions with the bucket, for the plan
  *
  * `controller/recovery/rescue.ts` makes the new metadata. `metadata/rescue-note.ts` tells the running cluster what is left to do.

@@ -15,9 +15,9 @@ import {
 } from '../../../foundation/base/index.ts'
 import type { ParsedConfig } from '../../../foundation/config/index.ts'
 import { keepMetadataLog, noteSeenMetadata, readSeenCounters, setMetadataLogAside } from '../../../storage/log/index.ts'
+import { type NodeSummary, summarizeNodes } from './node-summary.ts'
 import { type RescueEnvironment, type StoppedNode, withStoppedNode } from './stopped-node.ts'
 import { inspectRecords, type StoredRecords } from './stored-records.ts'
-import { type Survey, surveyNodes } from './survey.ts'
 
 interface RescueRequest {
   /** Other voters whose data is intact. Those that run are found without it. */
@@ -36,7 +36,7 @@ interface Outcome {
   readonly keptIn: string | null
 }
 
-export interface RescueResult extends CopyReport, StoredRecords, Outcome, Pick<Survey, 'unreached'> {
+export interface RescueResult extends CopyReport, StoredRecords, Outcome, Pick<NodeSummary, 'unreached'> {
   /** The other nodes that have metadata from before the rescue. */
   readonly nodesToRejoin: readonly number[]
   readonly retentionResumesTimestamp: number
@@ -64,19 +64,23 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
     if (unknown !== undefined) {
       throw new UsageError(`--survivor ${unknown}: expected one of the other voters, ${others.join(', ')}`)
     }
-    const survey = await surveyNodes(environment, node)
+    const summary = await summarizeNodes(environment, node)
     const refusal =
-      rescuedElsewhere(node, survey) ??
-      livingMajority(node, survey) ??
-      stillStarting(survey) ??
-      mayBeAlive(survey, request.ignoredAddresses)
+      rescuedElsewhere(node, summary) ??
+      livingMajority(node, summary) ??
+      stillStarting(summary) ??
+      mayBeAlive(summary, request.ignoredAddresses)
     if (refusal !== null && request.execute) throw new UsageError(refusal)
 
-    const running = survey.controllers.filter((each) => hasItsDisk(copy, each)).map((each) => each.nodeId)
+    const running = summary.controllers.filter((each) => hasItsDisk(copy, each)).map((each) => each.nodeId)
     const lost = new Set(others.filter((id) => !request.survivors.includes(id) && !running.includes(id)))
     const brokerIds = [...image.cluster.brokers()].map(({ brokerId }) => brokerId)
     const survivors = brokerIds.filter((id) => !lost.has(id))
-    const withMetadata = new Set([...survivors, ...request.survivors, ...survey.controllers.map((each) => each.nodeId)])
+    const withMetadata = new Set([
+      ...survivors,
+      ...request.survivors,
+      ...summary.controllers.map((each) => each.nodeId),
+    ])
     const { epochsAhead, ...stored } = await inspectRecords(environment, image)
     const timeMs = platform.clock.now()
     const retentionResumesMs =
@@ -84,7 +88,7 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
     const plan = {
       ...copy.report(lost),
       ...stored,
-      unreached: survey.unreached,
+      unreached: summary.unreached,
       nodesToRejoin: [...withMetadata].filter((id) => id !== nodeId).sort((a, b) => a - b),
       retentionResumesTimestamp: retentionResumesMs,
       refusal,
@@ -120,11 +124,11 @@ export function rejoinQuorum(
   const { nodeId, logDirs } = environment.config
   return withStoppedNode(environment, async (node) => {
     const { current } = node
-    const survey = await surveyNodes(environment, node)
-    const rival = survey.controllers.find(
+    const summary = await summarizeNodes(environment, node)
+    const rival = summary.controllers.find(
       (each) => isOnlyVoter(node) && isOfOtherRescue(each, { nodeId, term: current.term }),
     )
-    const rescued = rival ?? rescuedNodeOf(node, survey)
+    const rescued = rival ?? rescuedNodeOf(node, summary)
     const term = lastRescueTerm(rescued?.term ?? epoch)
     // A current voter that dropped its log would forget entries that it has acknowledged.
     const mayGoBack = rival !== undefined || (current !== node.newest && rescued !== undefined && term < current.term)
@@ -136,7 +140,7 @@ export function rejoinQuorum(
     if (term !== epoch)
       throw new UsageError(`--rejoin ${epoch}: expected the epoch that the rescue printed, such as ${term}`)
     const refusal =
-      rescued === undefined ? (livingMajority(node, survey) ?? mayBeAlive(survey, ignoredAddresses)) : null
+      rescued === undefined ? (livingMajority(node, summary) ?? mayBeAlive(summary, ignoredAddresses)) : null
     const { topics, lastEntry } = node.newest.report(new Set())
     const plan = { topics, lastEntry, refusal }
     if (!execute) return { ...plan, keptIn: null }
@@ -177,14 +181,14 @@ function hasItsDisk({ voters, image }: StoredCopy, { nodeId, directoryId, incarn
 /** A running member of a quorum whose rescue this node has missed. */
 function rescuedNodeOf(
   { newest }: StoppedNode,
-  { controllers, leaders }: Survey,
-): Survey['leaders'][number] | undefined {
+  { controllers, leaders }: NodeSummary,
+): NodeSummary['leaders'][number] | undefined {
   const members = [...leaders, ...controllers.filter(({ voters }) => voters.length > 0)]
   return members.sort((a, b) => b.term - a.term).find(({ term }) => lastRescueTerm(term) > newest.term)
 }
 
-function rescuedElsewhere(node: StoppedNode, survey: Survey): string | undefined {
-  const rescued = rescuedNodeOf(node, survey)
+function rescuedElsewhere(node: StoppedNode, summary: NodeSummary): string | undefined {
+  const rescued = rescuedNodeOf(node, summary)
   if (rescued === undefined) return undefined
   const epoch = lastRescueTerm(rescued.term)
   const remedy = node.current.term === epoch ? 'start this node' : `run this command with --rejoin ${epoch}`
@@ -192,7 +196,7 @@ function rescuedElsewhere(node: StoppedNode, survey: Survey): string | undefined
 }
 
 /** Counts this node's own vote too, since starting it may be all that the quorum needs. */
-function livingMajority({ current, directoryId }: StoppedNode, { controllers, leaders }: Survey): string | null {
+function livingMajority({ current, directoryId }: StoppedNode, { controllers, leaders }: NodeSummary): string | null {
   const remedy = 'so the cluster needs no rescue: start this node'
   if (leaders[0] !== undefined) return `Node ${leaders[0].nodeId} leads a majority of the voters, ${remedy}`
   const peers = controllers.filter(({ term }) => lastRescueTerm(term) === lastRescueTerm(current.term))
@@ -202,12 +206,12 @@ function livingMajority({ current, directoryId }: StoppedNode, { controllers, le
   return `Nodes ${listText(alive)} have their data and are a majority of the voters, ${remedy}`
 }
 
-function stillStarting({ startingAt }: Survey): string | null {
+function stillStarting({ startingAt }: NodeSummary): string | null {
   if (startingAt === undefined) return null
   return `The node at ${startingAt} is still starting, and may have its data: try again, or stop that node`
 }
 
-function mayBeAlive({ undescribed }: Survey, ignored: readonly string[] = []): string | null {
+function mayBeAlive({ undescribed }: NodeSummary, ignored: readonly string[] = []): string | null {
   const found = undescribed.find(({ address }) => !ignored.includes(address))
   if (found === undefined) return null
   const { address, reason } = found

@@ -26,7 +26,7 @@ import {
   type StorageError,
 } from '../../../storage/log/index.ts'
 import { createDataServices } from '../../api/index.ts'
-import { leaderCalls, surveyReplicas } from '../../replication/spread/index.ts'
+import { leaderCalls, replicaStats } from '../../replication/spread/index.ts'
 import { ListenerCertificates } from '../listeners/listener-certificates.ts'
 import type { Listeners } from '../listeners/listeners.ts'
 import { HeapWatch } from '../monitoring/heap-watch.ts'
@@ -153,14 +153,13 @@ class DataThread {
       },
       describeDirectories: () => this.#describeDirectories(),
       describeTieredReplicas: () => this.#tiering?.describeReplicas() ?? [],
-      surveySchedule: async (...input) => await this.#parts?.schedules.survey(...input),
+      scheduleStats: async (...input) => await this.#parts?.schedules.stats(...input),
       lookUpJobs: async (...input) => await this.#parts?.schedules.lookUp(...input),
       changeJobs: async (...input) => await this.#parts?.schedules.change(...input),
       measure: () => this.#measure(),
       reportLoad: () => this.#plane?.listeners.load.report(),
       takeLongestSyncMs: () => this.#base.scheduler.watch?.takeLongestMs() ?? 0,
-      surveyReplicas: () =>
-        this.#plane && surveyReplicas(this.#plane.parts.replicas.manager, this.#member.platform.timers),
+      replicaStats: () => this.#plane && replicaStats(this.#plane.parts.replicas.manager, this.#member.platform.timers),
       move: (...input) => this.#logs!.move(...input),
       reloadCertificates: () => this.#certificates.reload(),
       onThreadEnded: (index) => this.#loop.channels[index]?.end(new Error(`Data thread ${index} has ended`)),

@@ -231,9 +231,9 @@ export class DataThreads implements NodeThreads {
     return (await Promise.all(this.#others.map((other) => other.call('describeTieredReplicas')))).flat()
   }
 
-  readonly surveySchedule: NodeThreads['surveySchedule'] = async (...input) => {
-    const surveys = await Promise.all(this.#others.map((other) => other.call('surveySchedule', ...input)))
-    return surveys.find((survey) => survey !== undefined)
+  readonly scheduleStats: NodeThreads['scheduleStats'] = async (...input) => {
+    const allStats = await Promise.all(this.#others.map((other) => other.call('scheduleStats', ...input)))
+    return allStats.find((stats) => stats !== undefined)
   }
 
   readonly lookUpJobs: NodeThreads['lookUpJobs'] = async (...input) => {

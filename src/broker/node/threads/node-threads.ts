@@ -47,7 +47,7 @@ export interface NodeThreads {
   setRetentionFacts(facts: BrokerFacts): void
   steerClients(order: SteeringOrder): void
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
-  readonly surveySchedule: ScheduleHost['survey']
+  readonly scheduleStats: ScheduleHost['stats']
   readonly lookUpJobs: ScheduleHost['lookUp']
   readonly changeJobs: ScheduleHost['change']
   whenOpened(): Promise<void>

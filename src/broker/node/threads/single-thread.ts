@@ -55,7 +55,7 @@ export class SingleThread implements NodeThreads {
   readonly compareClocks = (): void => undefined
   readonly steerClients = (): void => undefined
   readonly describeTieredReplicas = async () => []
-  readonly surveySchedule = async () => undefined
+  readonly scheduleStats = async () => undefined
   readonly lookUpJobs = async () => undefined
   readonly changeJobs = async () => undefined
   readonly openDataPlanes = nothingToDo

@@ -22,7 +22,7 @@ import type {
   TieredReplicaInfo,
 } from '../../api/index.ts'
 import type { AskForIsrs, ReplicaManager, TransactionMembership } from '../../replication/index.ts'
-import type { LeaderEvents, SentSurvey } from '../../replication/spread/index.ts'
+import type { LeaderEvents, SentStats } from '../../replication/spread/index.ts'
 import type { BrokerFacts } from '../../retention/index.ts'
 import type { NodeTime } from '../clock/node-time.ts'
 import type { LoopReport } from '../load/load-watch.ts'
@@ -110,7 +110,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 're
   setRetentionFacts(facts: BrokerFacts): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   describeTieredReplicas(): readonly TieredReplicaInfo[]
-  readonly surveySchedule: ScheduleHost['survey']
+  readonly scheduleStats: ScheduleHost['stats']
   readonly lookUpJobs: ScheduleHost['lookUp']
   readonly changeJobs: ScheduleHost['change']
   measure(): MetricValues
@@ -118,7 +118,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 're
   /** See `SyncWatch`. The response also shows that the thread doesn't hang. */
   takeLongestSyncMs(): number
   /** Undefined before `openDataPlane`. */
-  surveyReplicas(): Promise<SentSurvey> | undefined
+  replicaStats(): Promise<SentStats> | undefined
   readonly move: LogManager['move']
   reloadCertificates(): Promise<void>
   onThreadEnded(index: number): void

@@ -1,7 +1,7 @@
 import type { Timers } from '../../../foundation/platform/index.ts'
 import type { RecoveryProgress } from '../../../storage/log/index.ts'
 import type { ReplicaView } from '../../replication/index.ts'
-import { Survey, spreadView } from '../../replication/spread/index.ts'
+import { ReplicaStats, spreadView } from '../../replication/spread/index.ts'
 import type { LoopReport } from '../load/load-watch.ts'
 import type { Loop } from './loop.ts'
 import type { ThreadReport } from './node-threads.ts'
@@ -59,8 +59,8 @@ export class ThreadWatch {
     const others = this.#loop.channels.map((channel) => {
       if (channel === undefined) return undefined
       const polled = new Polled(this.#timers, async () => {
-        const sent = await channel.as<DataThreadCalls>().call('surveyReplicas')
-        return sent && new Survey(sent)
+        const sent = await channel.as<DataThreadCalls>().call('replicaStats')
+        return sent && new ReplicaStats(sent)
       })
       return {
         get value() {

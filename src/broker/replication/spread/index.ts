@@ -7,7 +7,7 @@
  * `remote-watches.ts` tells a fetch session when its idle partitions on other threads change.
  * `sent-push.ts` relays a follower's connection to the thread of its partitions.
  * `SpreadLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
- * `replica-survey.ts` has the replicas of all threads for metrics and the console.
+ * `replica-stats.ts` has the replicas of all threads for metrics and the console.
  *
  * Invariants:
  * - A request costs one call for each other thread that it touches. Calls keep their order, and so do a connection's appends.
@@ -17,6 +17,6 @@
 export { type LeaderCalls, type LeaderEvents, leaderCalls } from './leader-calls.ts'
 export { PartitionThreads } from './partition-threads.ts'
 export { type ReplicaCalls, replicaCalls } from './replica-calls.ts'
-export { type SentSurvey, Survey, spreadView, surveyReplicas } from './replica-survey.ts'
+export { ReplicaStats, replicaStats, type SentStats, spreadView } from './replica-stats.ts'
 export { SpreadLeaders } from './spread-leaders.ts'
 export { SpreadReplicas } from './spread-replicas.ts'

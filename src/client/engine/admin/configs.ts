@@ -154,14 +154,14 @@ export async function describeTopicSettings(
   topics: readonly string[],
   keys: readonly string[] | null,
 ): Promise<TopicSettings[]> {
-  const described = await surveyTopicSettings(cluster, topics, keys)
+  const described = await summarizeTopicSettings(cluster, topics, keys)
   for (const { topic, errorCode, errorMessage } of described)
     if (!topicCodes.has(errorCode)) expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
   return described
 }
 
 /** Like `describeTopicSettings`, for a caller that reports every `errorCode` itself. */
-export async function surveyTopicSettings(
+export async function summarizeTopicSettings(
   cluster: Cluster,
   topics: readonly string[],
   keys: readonly string[] | null,

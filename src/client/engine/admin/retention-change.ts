@@ -6,7 +6,7 @@ import {
   type ConfigEntry,
   type ConfigResource,
   describeConfigs,
-  surveyTopicSettings,
+  summarizeTopicSettings,
 } from './configs.ts'
 
 /** The keys that keep records and tombstones from compaction for a time. */
@@ -63,7 +63,7 @@ export async function retentionChanges(
   const names = isOfBrokers
     ? [...partitionsByTopic.keys()]
     : resources.filter(({ kind }) => kind === 'topic').map(({ name }) => name)
-  for (const settings of await surveyTopicSettings(cluster, names, [...keys, tieringKey])) {
+  for (const settings of await summarizeTopicSettings(cluster, names, [...keys, tieringKey])) {
     const { topic, own, effective } = settings
     const [isListed, hasSettings] = [partitionsByTopic.has(topic), settings.errorCode === 0]
     if (!isListed || !hasSettings) {

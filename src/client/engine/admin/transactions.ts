@@ -60,7 +60,7 @@ export async function describeTransaction(
 const openStates = ['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence']
 
 /** The transactions that have not ended, sorted by id. A broker that fails is reported instead of waited for. */
-export async function surveyOpenTransactions(
+export async function summarizeOpenTransactions(
   cluster: Cluster,
 ): Promise<{ transactions: TransactionDescription[]; problems: string[] }> {
   const open = new Map<string, TransactionDescription>()

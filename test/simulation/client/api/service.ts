@@ -10,7 +10,7 @@ import {
   fetchCommitted,
   latest,
   listOffsets,
-  surveyOpenTransactions,
+  summarizeOpenTransactions,
 } from '../../../../src/client/engine/index.ts'
 import type { Client, ConsumedRecord, ConsumeOptions, ExactlyOnceContext } from '../../../../src/client.ts'
 import { RookeryError } from '../../../../src/foundation/base/index.ts'
@@ -163,7 +163,7 @@ export class ServiceWorkload implements Workload {
     let cluster: Cluster | undefined
     const fenceOpen = async () => {
       cluster ??= await Cluster.connect(this.#clusterOptions('fencer'))
-      const { transactions } = await surveyOpenTransactions(cluster)
+      const { transactions } = await summarizeOpenTransactions(cluster)
       const open = transactions.find(({ transactionalId }) => transactionalId.startsWith(`${clientId}-`))
       if (open !== undefined) await fenceProducer(cluster, open)
     }

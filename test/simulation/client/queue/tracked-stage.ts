@@ -1,4 +1,4 @@
-import { failedReader, QueueSurvey, retryJobs } from '../../../../src/client/jobs/index.ts'
+import { failedReader, QueueStats, retryJobs } from '../../../../src/client/jobs/index.ts'
 import type { JobHandler } from '../../../../src/client/queue/index.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { setUp } from './stage.ts'
@@ -13,7 +13,7 @@ export async function setUpTracked(options?: Parameters<typeof setUp>[1]) {
   const { simulation, platform, cluster, target, calls } = stage
   const run = <T>(work: Promise<T>) => simulation.run(work, { maxVirtualMs: 600_000 })
   const tracked = await run(openQueueOn(platform, { ...target, track: { group: 'workers', for: '24h' } }))
-  const survey = () => new QueueSurvey(cluster, failedReader(cluster), 100)
+  const survey = () => new QueueStats(cluster, failedReader(cluster), 100)
   const failedJobs = () => run(survey().failedJobs('workers'))
   /** Runs a worker until the queue is idle. */
   const workOff = async (handler: JobHandler, group = 'workers') => {

@@ -683,7 +683,7 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     coordinate: async () => unavailable,
     topicsInSession: () => [],
     countsOf: async () => undefined,
-    survey: async () => undefined,
+    stats: async () => undefined,
     clear: async () => unavailable,
     nowMs: 0,
     allStarts: async () => [],

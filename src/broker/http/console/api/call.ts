@@ -6,7 +6,7 @@ import type { FailedLists } from './failed-lists.ts'
 import type { History } from './history.ts'
 import type { Input } from './input.ts'
 import type { Stalls } from './stalls.ts'
-import type { Surveys } from './surveys.ts'
+import type { SummaryCache } from './summary-cache.ts'
 
 /** Answers one call of the page. A `Buffer` is sent as it is, anything else as JSON. The page shows the message of a thrown `RookeryError`. */
 export type Call = (input: Input, context: CallContext) => Promise<object>
@@ -17,7 +17,7 @@ export interface CallContext {
   readonly logger: Logger
   readonly history: History
   readonly stalls: Stalls
-  readonly surveys: Surveys
+  readonly summaries: SummaryCache
   readonly failedLists: FailedLists
   /** The visitor's IP address. */
   readonly address: string

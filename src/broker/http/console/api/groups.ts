@@ -17,7 +17,7 @@ import {
   planReset,
   type Range,
   readersOf,
-  surveyGroups,
+  summarizeGroups,
   tryListOffsets,
 } from '../../../../client/engine/index.ts'
 import { requireNoSkippedJobs } from '../../../../client/jobs/index.ts'
@@ -65,17 +65,17 @@ const readKey = (groupId: string) => `read/${groupId}`
 
 /**
  * All groups, or those that read `topic` with their lag in it. The lags on the page are always current. Names, states and the
- * division into pages may be from a kept survey.
+ * division into pages may be from a cached summary.
  */
 export async function groups(input: Input, context: CallContext): Promise<GroupList> {
-  const { node, withClient, history, stalls, surveys } = context
+  const { node, withClient, history, stalls, summaries } = context
   const matches = nameFilter(input)
   const sort = input.oneOf('sort', Object.keys(orders) as (keyof typeof orders)[], 'name')
   const isDescending = input.flag('isDescending')
   const topic = input.has('topic') ? topicNamed(node, input.text('topic')).name : undefined
   const list = await withClient(async (cluster) => {
     const walk = async () => {
-      const { groups: all, problems } = await surveyGroups(cluster)
+      const { groups: all, problems } = await summarizeGroups(cluster)
       const local = { id: node.config.nodeId, groups: node.instruments.groups?.groups() ?? [] }
       let shown = all.filter(({ groupId }) => matches(groupId))
       if (topic !== undefined) shown = await readersOf(cluster, topic, shown, local)
@@ -85,7 +85,7 @@ export async function groups(input: Input, context: CallContext): Promise<GroupL
       return { page, problems, itemCount: problems.length === 0 ? all.length : 0 }
     }
     const query = [topic, sort, isDescending, input.has('page') && input.number('page'), input.text('filter', '')]
-    const { page, problems } = await surveys.take(`groups ${query}`, input, walk, ({ itemCount }) => itemCount)
+    const { page, problems } = await summaries.take(`groups ${query}`, input, walk, ({ itemCount }) => itemCount)
     const unread = new Map(page.rows.map(({ groupId }) => [groupId, [] as Range[]]))
     const lags = await groupLags(
       cluster,

@@ -1,6 +1,6 @@
 import { clearedStates, clearJobs, keptIdsText, requireClearable } from '../../../../client/jobs/index.ts'
+import { CachedQueueStats, listWaitMs } from './cached-queue-stats.ts'
 import type { CallContext } from './call.ts'
-import { GentleSurvey, listWaitMs } from './gentle-survey.ts'
 import { requireSameTopic } from './image.ts'
 import type { Input } from './input.ts'
 import { groupOf } from './queues.ts'
@@ -25,7 +25,7 @@ export async function clearQueue(
   // A refusal for one topic must come before the first is cleared.
   await previewClear(input, context)
   return await context.withClient(async (cluster) => {
-    const survey = new GentleSurvey(cluster, context, { maxListed: 0, waitMs: listWaitMs.anyJob })
+    const stats = new CachedQueueStats(cluster, context, { maxListed: 0, waitMs: listWaitMs.anyJob })
     let [cleared, keepsIds] = [0, false]
     for (const each of input.list('topics')) {
       const topic = each.text('topic')
@@ -36,7 +36,7 @@ export async function clearQueue(
         resource: `topic ${topic}`,
         value: { group: groupId, state },
       })
-      const result = await clearJobs(cluster, survey, { groupId, topic }, state)
+      const result = await clearJobs(cluster, stats, { groupId, topic }, state)
       cleared += result.cleared
       keepsIds ||= result.keepsIds === true
     }

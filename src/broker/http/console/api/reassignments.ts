@@ -22,15 +22,15 @@ interface Reassignments {
 }
 
 export function reassignments(input: Input, context: CallContext): Promise<Reassignments> {
-  return context.surveys.take(
+  return context.summaries.take(
     'reassignments',
     input,
-    () => survey(context),
+    () => summarize(context),
     ({ moves }) => moves.length,
   )
 }
 
-async function survey(context: CallContext): Promise<Reassignments> {
+async function summarize(context: CallContext): Promise<Reassignments> {
   const image = imageOf(context.node)
   const moving = Array.from(image.topics.all(), ({ name, partitions }) => ({
     name,

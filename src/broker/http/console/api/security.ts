@@ -16,8 +16,8 @@ interface User {
 }
 
 /** The users with a SCRAM password, and those that `super.users` or an ACL names. Credentials are never read. */
-export function users(input: Input, { node, withClient, surveys }: CallContext): Promise<readonly User[]> {
-  const survey = async (cluster: Cluster) => {
+export function users(input: Input, { node, withClient, summaries }: CallContext): Promise<readonly User[]> {
+  const summarize = async (cluster: Cluster) => {
     const withPassword = (await listUsers(cluster)).map((user) => ({ ...user, principal: `User:${user.name}` }))
     const scram = new Map(withPassword.map(({ principal, credentials }) => [jsonKeyOf(principal), credentials]))
     const byPrincipal = Map.groupBy((await allAcls(cluster)) ?? [], ({ principal }) => jsonKeyOf(principal))
@@ -32,10 +32,10 @@ export function users(input: Input, { node, withClient, surveys }: CallContext):
       aclCount: byPrincipal.get(jsonKeyOf(principal))?.length ?? 0,
     }))
   }
-  return surveys.take(
+  return summaries.take(
     'users',
     input,
-    () => withClient(survey),
+    () => withClient(summarize),
     (rows) => rows.reduce((sum, row) => sum + 1 + row.aclCount, 0),
   )
 }
@@ -48,8 +48,8 @@ interface Acls {
   readonly operations: typeof aclOperations
 }
 
-export async function acls(input: Input, { node, withClient, surveys }: CallContext): Promise<Acls> {
-  const rows = await surveys.take(
+export async function acls(input: Input, { node, withClient, summaries }: CallContext): Promise<Acls> {
+  const rows = await summaries.take(
     'acls',
     input,
     () => withClient(allAcls),

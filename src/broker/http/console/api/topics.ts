@@ -109,7 +109,7 @@ export async function topicUsage(input: Input, context: CallContext): Promise<re
 }
 
 function usageOf(rows: readonly TopicRow[], input: Input, context: CallContext): Promise<readonly Usage[]> {
-  const { node, platform, surveys } = context
+  const { node, platform, summaries } = context
   const images = rows.flatMap(({ name }) => imageOf(node).topics.byName(name) ?? [])
   const measure = async () => {
     const [offsets, sizes] = await Promise.all([measureOffsets(images, context), TopicSizes.measure(images, context)])
@@ -123,7 +123,7 @@ function usageOf(rows: readonly TopicRow[], input: Input, context: CallContext):
   }
   // The first measurement has no rates, so it is not kept.
   const itemCountOf = (usage: readonly Usage[]) => (usage.some(({ rate }) => rate !== null) ? costOf(images, node) : 0)
-  return surveys.take(`usage ${rows.map(({ name }) => name)}`, input, measure, itemCountOf)
+  return summaries.take(`usage ${rows.map(({ name }) => name)}`, input, measure, itemCountOf)
 }
 
 /** One reading for each topic. It goes away with the topic's image. */

@@ -19,7 +19,7 @@ interface Traffic {
 
 /** The traffic of `topic`, or of the cluster. */
 export function traffic(input: Input, context: CallContext): Promise<Traffic> {
-  const { node, platform, history, surveys } = context
+  const { node, platform, history, summaries } = context
   const topic = input.has('topic') ? topicNamed(node, input.text('topic')) : undefined
   const topics = topic ? [topic] : [...imageOf(node).topics.all()].filter(({ name }) => !isInternalTopic(name))
   const key = topic?.topicId ?? 'cluster'
@@ -42,5 +42,5 @@ export function traffic(input: Input, context: CallContext): Promise<Traffic> {
   // A rate needs two measurements. If the first were kept, a large cluster would show none for a minute.
   const startMs = platform.clock.now()
   const hasRate = ({ messages }: Traffic) => (messages.at(-1)?.[0] ?? 0) >= startMs
-  return surveys.take(`traffic ${key}`, input, measure, (result) => (hasRate(result) ? costOf(topics, node) : 0))
+  return summaries.take(`traffic ${key}`, input, measure, (result) => (hasRate(result) ? costOf(topics, node) : 0))
 }

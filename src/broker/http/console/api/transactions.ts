@@ -1,4 +1,4 @@
-import { surveyOpenTransactions, type TransactionDescription } from '../../../../client/engine/index.ts'
+import { summarizeOpenTransactions, type TransactionDescription } from '../../../../client/engine/index.ts'
 import type { CallContext } from './call.ts'
 import type { Input } from './input.ts'
 
@@ -11,10 +11,10 @@ interface OpenTransaction extends Omit<TransactionDescription, 'partitions'> {
 
 export function transactions(
   input: Input,
-  { withClient, surveys, platform }: CallContext,
+  { withClient, summaries, platform }: CallContext,
 ): Promise<{ readonly rows: readonly OpenTransaction[]; readonly problems: readonly string[] }> {
-  const survey = async () => {
-    const { transactions: open, problems } = await withClient(surveyOpenTransactions)
+  const summarize = async () => {
+    const { transactions: open, problems } = await withClient(summarizeOpenTransactions)
     const nowMs = platform.clock.now()
     const rows = open.map(({ partitions, ...each }) => ({
       ...each,
@@ -24,5 +24,7 @@ export function transactions(
     }))
     return { rows, problems }
   }
-  return surveys.take('transactions', input, survey, ({ rows, problems }) => (problems.length > 0 ? 0 : rows.length))
+  return summaries.take('transactions', input, summarize, ({ rows, problems }) =>
+    problems.length > 0 ? 0 : rows.length,
+  )
 }

@@ -29,7 +29,7 @@ interface UnreadQueues {
   readonly topics: readonly string[]
   /** The topics that have records, and were not sampled yet. */
   readonly uncheckedCount: number
-  /** The cost of the search, for `Surveys`. */
+  /** The cost of the search, for `SummaryCache`. */
   readonly itemCount: number
 }
 

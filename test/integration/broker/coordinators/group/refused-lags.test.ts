@@ -6,7 +6,7 @@ import {
   listGroupLags,
   listGroups,
   readersOf,
-  surveyOpenTransactions,
+  summarizeOpenTransactions,
 } from '../../../../../src/client/engine/index.ts'
 import { connect } from '../../../../../src/client.ts'
 import { createClientPlatform } from '../../../../../src/foundation/platform/index.ts'
@@ -71,7 +71,7 @@ test('a refusal of open transactions or of settings is not taken for their absen
   await kafka.transaction(async (transaction) => {
     await transaction.send('orders', { value: 1 })
     broker.faults.failNext({ api: 'DescribeTransactions', error })
-    expect(await surveyOpenTransactions(cluster)).toEqual({
+    expect(await summarizeOpenTransactions(cluster)).toEqual({
       transactions: [],
       problems: [expect.stringContaining(error)],
     })

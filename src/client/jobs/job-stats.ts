@@ -1,5 +1,5 @@
 import { partitionName, type TopicPartition } from '../../foundation/base/index.ts'
-import { apis, type JobSurvey } from '../../foundation/protocol/index.ts'
+import { apis, type JobStats } from '../../foundation/protocol/index.ts'
 import type { Cluster } from '../engine/index.ts'
 import { groupByLeader } from '../engine/index.ts'
 import { type OpenJob, previewOf } from './queue-records.ts'
@@ -13,13 +13,13 @@ export interface JobProgress {
   readonly longestLockMs: number
 }
 
-type ListedJob = JobSurvey['listed'][number] & { readonly error?: unknown }
+type ListedJob = JobStats['listed'][number] & { readonly error?: unknown }
 
 export interface LeaderResponse extends TopicPartition {
   /** Null if the broker does not tell it, as Kafka doesn't. */
   readonly acquired: number | null
   /** Null also if the user may not read the topic, or the group has not read the partition. */
-  readonly jobs: (Omit<JobSurvey, 'listed'> & { readonly listed: readonly ListedJob[] }) | null
+  readonly jobs: (Omit<JobStats, 'listed'> & { readonly listed: readonly ListedJob[] }) | null
   /** The counts that may include cancelled jobs. */
   readonly mayHaveCancelled?: readonly ('waiting' | 'scheduled')[]
   /** Null on Kafka. */

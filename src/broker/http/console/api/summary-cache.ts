@@ -3,10 +3,10 @@ import type { Clock } from '../../../../foundation/platform/index.ts'
 import type { NodeView } from '../../../node/index.ts'
 import type { Input } from './input.ts'
 
-/** A survey of up to 300 items expires before the page asks again. */
+/** A summary of up to 300 items expires before the page asks again. */
 const keepMsPerItem = 10
 const maxKeepMs = 60_000
-const maxSurveys = 24
+const maxSummaries = 24
 
 interface Kept {
   readonly result: unknown
@@ -18,10 +18,10 @@ interface Kept {
  * Keeps the results of walks over all groups or partitions. Each large walk leaves enough long-lived garbage to start a
  * full collection, which costs several times the walk itself.
  */
-export class Surveys {
+export class SummaryCache {
   readonly #node: Pick<NodeView, 'image' | 'health'>
   readonly #clock: Pick<Clock, 'monotonic'>
-  readonly #kept = new LRUCache<string, Kept>({ max: maxSurveys })
+  readonly #kept = new LRUCache<string, Kept>({ max: maxSummaries })
 
   constructor(node: Pick<NodeView, 'image' | 'health'>, clock: Pick<Clock, 'monotonic'>) {
     this.#node = node

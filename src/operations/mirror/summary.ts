@@ -23,7 +23,7 @@ import { rangesIn } from './record-ranges.ts'
 import { schemaFindings } from './stored-schemas.ts'
 import { producerFindings, toolFindings } from './writers.ts'
 
-export async function survey(
+export async function summarize(
   clusters: Clusters,
   { pairs, unselected }: Pick<Pairs, 'pairs' | 'unselected'>,
   patterns: readonly string[],

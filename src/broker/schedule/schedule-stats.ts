@@ -1,5 +1,5 @@
 import { jobIdOfKey, jobListLimits, scheduleHeaders } from '../../foundation/jobs/index.ts'
-import { CorruptBatchError, type JobSurvey } from '../../foundation/protocol/index.ts'
+import { CorruptBatchError, type JobStats } from '../../foundation/protocol/index.ts'
 import { headerText } from './due-time.ts'
 import type { PendingRecords } from './pending-records.ts'
 import type { ScheduleLog } from './schedule-log.ts'
@@ -8,12 +8,12 @@ import type { ScheduleLog } from './schedule-log.ts'
 const recordsPerRead = 20
 
 /** Counts the pending records of a partition, and lists the next ones. */
-export async function surveySchedule(
+export async function scheduleStats(
   log: ScheduleLog,
   pending: PendingRecords,
   maxListed: number,
   nowMs: number,
-): Promise<Omit<JobSurvey, 'kept' | 'dropped' | 'lastCancelMs' | 'isClearing'>> {
+): Promise<Omit<JobStats, 'kept' | 'dropped' | 'lastCancelMs' | 'isClearing'>> {
   const counts = {
     waiting: 0,
     running: 0,
@@ -25,7 +25,7 @@ export async function surveySchedule(
     endOffset: log.settledOffset,
   }
   const first = pending.first(maxListed).sort((left, right) => left.offset - right.offset)
-  const listed: JobSurvey['listed'][number][] = []
+  const listed: JobStats['listed'][number][] = []
   while (first.length > 0) {
     const part = first.splice(0, recordsPerRead)
     const contents = await log.recordsAt(Float64Array.from(part, ({ offset }) => offset))

@@ -16,7 +16,7 @@ import { Metrics } from '../../../foundation/telemetry/index.ts'
 import { interBrokerSecurity, ListenerCertificates } from '../listeners/listener-certificates.ts'
 import type { RescueEnvironment, StoppedNode } from './stopped-node.ts'
 
-export interface Survey {
+export interface NodeSummary {
   /** The controllers of this cluster that run and have had metadata. Empty replacements are left out. */
   readonly controllers: readonly NodeDescription[]
   /** The quorum leaders that have responded, by themselves or through a broker. */
@@ -33,7 +33,7 @@ const timeoutMs = 5000
 const connectTimeoutMs = 2000
 const retryMs = 250
 
-export async function surveyNodes(environment: RescueEnvironment, node: StoppedNode): Promise<Survey> {
+export async function summarizeNodes(environment: RescueEnvironment, node: StoppedNode): Promise<NodeSummary> {
   const [responses, leaders] = await Promise.all([askControllers(environment, node), askBrokers(environment, node)])
   const described = responses
     .flatMap(({ description }) => description ?? [])
@@ -61,7 +61,7 @@ export async function surveyNodes(environment: RescueEnvironment, node: StoppedN
 async function thoseListening(
   { platform }: RescueEnvironment,
   failed: readonly { readonly target: RpcTarget; readonly reason: string }[],
-): Promise<Survey['undescribed']> {
+): Promise<NodeSummary['undescribed']> {
   const attempts = failed.map(async ({ target: { host, port }, reason }) => {
     const socket = await platform.network.connect({ host, port, timeoutMs: connectTimeoutMs }).catch(() => undefined)
     socket?.destroy()
@@ -99,10 +99,10 @@ async function askControllers(environment: RescueEnvironment, { newest }: Stoppe
 }
 
 /** Brokers know of a quorum whose voters have all changed or moved since this node last ran. */
-async function askBrokers(environment: RescueEnvironment, node: StoppedNode): Promise<Survey['leaders']> {
+async function askBrokers(environment: RescueEnvironment, node: StoppedNode): Promise<NodeSummary['leaders']> {
   const { config, platform, logger } = environment
   const certificates = new ListenerCertificates(config, platform, logger)
-  const ask = async ({ host, port }: RpcTarget): Promise<Survey['leaders']> => {
+  const ask = async ({ host, port }: RpcTarget): Promise<NodeSummary['leaders']> => {
     const security = interBrokerSecurity(config, certificates)
     let client: KafkaClient | undefined
     try {

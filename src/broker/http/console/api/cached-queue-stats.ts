@@ -1,12 +1,12 @@
 import { type Cluster, ClusterUnreachableError } from '../../../../client/engine/index.ts'
-import { type QueueDescription, QueueSurvey } from '../../../../client/jobs/index.ts'
+import { type QueueDescription, QueueStats } from '../../../../client/jobs/index.ts'
 import { RookeryError } from '../../../../foundation/base/index.ts'
 import type { CallContext } from './call.ts'
 
 /** How long a call waits for the list of failed jobs. A screen asks again anyway. */
 export const listWaitMs = { screen: 500, anyJob: 12_000 }
 
-export interface SurveyOptions {
+export interface StatsOptions {
   /** The most jobs of each state, apart from the failed ones. */
   readonly maxListed: number
   /** One of `listWaitMs`. */
@@ -24,9 +24,9 @@ const withoutOpenJobs = {
   isSchedulePaused: false,
 }
 
-/** A survey that takes the failed jobs from the lists that the console keeps. */
-export class GentleSurvey extends QueueSurvey {
-  constructor(cluster: Cluster, { failedLists }: CallContext, { maxListed, waitMs }: SurveyOptions) {
+/** Stats that take the failed jobs from the lists that the console keeps. */
+export class CachedQueueStats extends QueueStats {
+  constructor(cluster: Cluster, { failedLists }: CallContext, { maxListed, waitMs }: StatsOptions) {
     const readFailed = async (topic: string) => {
       const list = await failedLists.read(topic, waitMs)
       if (list !== undefined) return list

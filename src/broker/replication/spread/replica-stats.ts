@@ -7,7 +7,7 @@ import type { HostedFacts, ReplicaView } from '../replica-view.ts'
 import type { PartitionThreads } from './partition-threads.ts'
 
 /** The replicas and the traffic of one thread. Cloning an array of numbers is much cheaper than cloning objects. */
-export interface SentSurvey {
+export interface SentStats {
   readonly isrShrinks: number
   readonly isrExpands: number
   readonly allTopics: TrafficCounts
@@ -49,11 +49,11 @@ const replicaFields = {
 } as const
 const replicaWidth = Object.keys(replicaFields).length
 
-/** Keeps a turn of the survey near one millisecond. */
+/** Keeps a turn of the count near one millisecond. */
 const rowsPerTurn = 1000
 
 /** Runs on the thread of `manager`. */
-export async function surveyReplicas(manager: ReplicaManager, timers: Timers): Promise<SentSurvey> {
+export async function replicaStats(manager: ReplicaManager, timers: Timers): Promise<SentStats> {
   const hosted = manager.allHosted()
   const replicas = new Float64Array(hosted.length * replicaWidth)
   const tiering = new Map<number, TieringStatus>()
@@ -95,14 +95,14 @@ export async function surveyReplicas(manager: ReplicaManager, timers: Timers): P
   }
 }
 
-/** A `SentSurvey` on the thread that got it. */
-export class Survey {
-  readonly sent: SentSurvey
+/** A `SentStats` on the thread that got it. */
+export class ReplicaStats {
+  readonly sent: SentStats
   readonly #trafficRows = new Map<string, number>()
   /** By topic, then by partition. */
   readonly #replicaRows = new Map<string, number[]>()
 
-  constructor(sent: SentSurvey) {
+  constructor(sent: SentStats) {
     this.sent = sent
     for (const [row, topic] of sent.trafficTopics.entries()) this.#trafficRows.set(topic, row)
     for (const [row, topic] of sent.replicaTopics.entries()) {
@@ -148,9 +148,9 @@ export class Survey {
   }
 }
 
-/** The last survey of one thread. */
-interface SurveySource {
-  readonly value: Survey | undefined
+/** The latest stats of one thread. */
+interface StatsSource {
+  readonly value: ReplicaStats | undefined
   refresh(): Promise<void>
 }
 
@@ -158,22 +158,22 @@ interface SurveySource {
 export function spreadView(
   own: ReplicaView,
   threads: PartitionThreads,
-  others: readonly (SurveySource | undefined)[],
+  others: readonly (StatsSource | undefined)[],
 ): ReplicaView {
-  const surveys = () => others.flatMap((other) => other?.value ?? [])
+  const otherStats = () => others.flatMap((other) => other?.value ?? [])
   const total = (field: 'isrShrinks' | 'isrExpands') =>
-    surveys().reduce((sum, { sent }) => sum + sent[field], own.metrics[field])
+    otherStats().reduce((sum, { sent }) => sum + sent[field], own.metrics[field])
   return {
     metrics: {
       get allTopics() {
-        return sumOf([own.metrics.allTopics, ...surveys().map(({ sent }) => sent.allTopics)])
+        return sumOf([own.metrics.allTopics, ...otherStats().map(({ sent }) => sent.allTopics)])
       },
       // Every thread counts the traffic of each topic that has a replica on the broker.
       topics: {
         keys: () => own.metrics.topics.keys(),
         get(topic) {
           const counts = own.metrics.topics.get(topic)
-          return counts && sumOf([counts, ...surveys().map((survey) => survey.trafficOf(topic))])
+          return counts && sumOf([counts, ...otherStats().map((stats) => stats.trafficOf(topic))])
         },
       },
       get isrShrinks() {

@@ -4,7 +4,7 @@ import type { Offload, Pacer } from '../../../foundation/platform/index.ts'
 import {
   BatchView,
   isUnreadableBatch,
-  type JobSurvey,
+  type JobStats,
   type KafkaRecord,
   lastHeader,
   maxUnpackedBytes,
@@ -15,8 +15,8 @@ import type { LedReplica } from '../../replication/index.ts'
 import { abortedTest, batchesOf } from './record-selection.ts'
 import type { SharePartition, UnfinishedRange } from './share-partition.ts'
 
-/** The limits of one request. A survey counts `bytes` down. */
-export interface SurveyBudget {
+/** The limits of one request. Each partition counts `bytes` down. */
+export interface StatsBudget {
   readonly maxListed: number
   /** The group has not read the partitions. */
   readonly isUnread: boolean
@@ -29,13 +29,13 @@ export interface ReaderParts {
   readonly isCommittedOnly: boolean
   readonly offload: Offload
   readonly pace: Pacer
-  readonly budget: Pick<SurveyBudget, 'bytes'>
+  readonly budget: Pick<StatsBudget, 'bytes'>
   /** Also reads from tiered storage. */
   readonly mayDownload?: boolean
 }
 
-interface SurveyParts extends ReaderParts {
-  readonly budget: SurveyBudget
+interface StatsParts extends ReaderParts {
+  readonly budget: StatsBudget
   /** By the clock of the locks. */
   readonly nowMs: number
 }
@@ -49,7 +49,7 @@ const names = { available: 'waiting', acquired: 'running', archiving: 'running',
  * Counts and lists the unfinished jobs of a share partition. An offset that was never delivered may hold a marker or an
  * aborted record, or the retry of another group, so those are read. The others are read only for the list.
  */
-export async function surveyJobs(state: SharePartition, parts: SurveyParts): Promise<Omit<JobSurvey, 'awaitsClaims'>> {
+export async function jobStatsOf(state: SharePartition, parts: StatsParts): Promise<Omit<JobStats, 'awaitsClaims'>> {
   const { groupId, replica, isCommittedOnly, budget, nowMs } = parts
   const { logStartOffset } = replica.log
   const endOffset = replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
@@ -61,7 +61,7 @@ export async function surveyJobs(state: SharePartition, parts: SurveyParts): Pro
     acquiredMs: 0,
   } as const
   const counts = { waiting: 0, running: 0, scheduled: 0, deleted: 0 }
-  const lists: Record<(typeof names)[keyof typeof names], JobSurvey['listed'][number][]> = {
+  const lists: Record<(typeof names)[keyof typeof names], JobStats['listed'][number][]> = {
     waiting: [],
     running: [],
     scheduled: [],

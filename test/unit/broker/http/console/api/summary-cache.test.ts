@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Input } from '../../../../../../src/broker/http/console/api/input.ts'
-import { Surveys } from '../../../../../../src/broker/http/console/api/surveys.ts'
+import { SummaryCache } from '../../../../../../src/broker/http/console/api/summary-cache.ts'
 import type { NodeView } from '../../../../../../src/broker/node/index.ts'
 
 const usual = { key: 'a', isRepeat: true, itemCount: 10_000, nowMs: 59_000, ok: true, cluster: {} }
@@ -17,7 +17,7 @@ test.each<[string, number, Partial<typeof usual>]>([
   const { key, isRepeat, itemCount, nowMs, ok, cluster } = { ...usual, ...changes }
   const image = { cluster: usual.cluster }
   const clock = { monotonic: () => 0 }
-  const surveys = new Surveys({ image, health: async () => ({ ok }) } as unknown as NodeView, clock)
+  const surveys = new SummaryCache({ image, health: async () => ({ ok }) } as unknown as NodeView, clock)
   const input = Input.parse(JSON.stringify({ isRepeat }))
   let walkCount = 0
   const walk = async () => ++walkCount
