@@ -1,7 +1,7 @@
 import { onTestFinished } from 'vitest'
 import { openConsole } from '../../../src/broker/http/index.ts'
 import { type NodeOptions, parseTopicList, raftStorageOnDisk, startNode } from '../../../src/broker/node/index.ts'
-import { PartitionThreads } from '../../../src/broker/replication/spread/index.ts'
+import { PartitionThreads } from '../../../src/broker/replication/sharded/index.ts'
 import { parseConfig } from '../../../src/foundation/config/index.ts'
 import { createRealPlatform, createRealThreads, type Platform } from '../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../src/foundation/telemetry/index.ts'

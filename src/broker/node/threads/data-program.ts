@@ -26,7 +26,7 @@ import {
   type StorageError,
 } from '../../../storage/log/index.ts'
 import { createDataServices } from '../../api/index.ts'
-import { leaderCalls, replicaStats } from '../../replication/spread/index.ts'
+import { leaderCalls, replicaStats } from '../../replication/sharded/index.ts'
 import { ListenerCertificates } from '../listeners/listener-certificates.ts'
 import type { Listeners } from '../listeners/listeners.ts'
 import { HeapWatch } from '../monitoring/heap-watch.ts'

@@ -8,7 +8,7 @@
  *   step-gate.ts           keeps a thread from serving with older metadata than a client has seen
  *   forwarded-requests.ts  requests that only the first thread can answer
  *   socket-dealer.ts       the thread of a new connection
- *   spread-logs.ts         the log directories over all threads
+ *   sharded-logs.ts        the log directories over all threads
  *   shared-usage.ts        quotas and throttles over all threads
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
@@ -42,7 +42,7 @@ import {
 } from '../../../storage/log/index.ts'
 import type { Dispatcher, LogDirectoryFacts, SteeringOrder, TieredReplicaInfo } from '../../api/index.ts'
 import type { LedReplicas, ReplicaService } from '../../replication/index.ts'
-import { type LeaderCalls, SpreadLeaders } from '../../replication/spread/index.ts'
+import { type LeaderCalls, ShardedLeaders } from '../../replication/sharded/index.ts'
 import type { BrokerFacts } from '../../retention/index.ts'
 import type { ListenerThreads } from '../listeners/listeners.ts'
 import type { ReplicaPorts, Replicas } from '../replicas/replicas.ts'
@@ -50,8 +50,8 @@ import { dataProgram } from './data-program.ts'
 import { forwardCalls } from './forwarded-requests.ts'
 import { Loop } from './loop.ts'
 import type { NodeThreads } from './node-threads.ts'
+import { ShardedLogs } from './sharded-logs.ts'
 import { SocketDealer } from './socket-dealer.ts'
-import { SpreadLogs } from './spread-logs.ts'
 import type { DataThreadCalls, DataThreadInput, FirstThreadCalls, Step } from './thread-calls.ts'
 import { ThreadWatch } from './thread-watch.ts'
 
@@ -88,7 +88,7 @@ export class DataThreads implements NodeThreads {
   readonly #publishedSteps = new Int32Array(new SharedArrayBuffer(4))
   /** By path. */
   readonly #directories = new Map<string, SharedDirectory>()
-  #logs: SpreadLogs | undefined
+  #logs: ShardedLogs | undefined
   #isStopping: boolean = false
 
   constructor(options: DataThreadsOptions) {
@@ -144,7 +144,7 @@ export class DataThreads implements NodeThreads {
     }))
   }
 
-  get logs(): SpreadLogs {
+  get logs(): ShardedLogs {
     assert(this.#logs !== undefined, 'the logs of all threads are open')
     return this.#logs
   }
@@ -180,7 +180,7 @@ export class DataThreads implements NodeThreads {
     }
     const own = await openingOwn
     this.loop.logs = own
-    this.#logs = new SpreadLogs(this.loop, own, await Promise.all(opening))
+    this.#logs = new ShardedLogs(this.loop, own, await Promise.all(opening))
     return own
   }
 
@@ -194,7 +194,7 @@ export class DataThreads implements NodeThreads {
     const { threads, channels, arenas } = this.loop
     const others = channels.map((channel) => channel?.as<LeaderCalls>())
     const localId = this.#options.config.nodeId
-    const leaders = new SpreadLeaders({ localId, image, threads, own, service, others, arenas })
+    const leaders = new ShardedLeaders({ localId, image, threads, own, service, others, arenas })
     this.#serve(() => ({ onLeadersChanged: leaders.onLeadersChanged }))
     return leaders
   }

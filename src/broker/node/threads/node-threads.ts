@@ -11,7 +11,7 @@ import type { ListenerThreads } from '../listeners/listeners.ts'
 import type { LoopReport } from '../load/load-watch.ts'
 import type { ReplicaPorts, Replicas, ReplicasThread } from '../replicas/replicas.ts'
 import type { ScheduleHost } from '../services/schedule-host.ts'
-import type { NodeLogs } from './spread-logs.ts'
+import type { NodeLogs } from './sharded-logs.ts'
 
 type OpenLogs = (options: LogManagerOptions) => Promise<LogManager>
 

@@ -22,7 +22,7 @@ import type {
   TieredReplicaInfo,
 } from '../../api/index.ts'
 import type { AskForIsrs, ReplicaManager, TransactionMembership } from '../../replication/index.ts'
-import type { LeaderEvents, SentStats } from '../../replication/spread/index.ts'
+import type { LeaderEvents, SentStats } from '../../replication/sharded/index.ts'
 import type { BrokerFacts } from '../../retention/index.ts'
 import type { NodeTime } from '../clock/node-time.ts'
 import type { LoopReport } from '../load/load-watch.ts'

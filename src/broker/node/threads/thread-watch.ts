@@ -1,7 +1,7 @@
 import type { Timers } from '../../../foundation/platform/index.ts'
 import type { RecoveryProgress } from '../../../storage/log/index.ts'
 import type { ReplicaView } from '../../replication/index.ts'
-import { ReplicaStats, spreadView } from '../../replication/spread/index.ts'
+import { ReplicaStats, shardedView } from '../../replication/sharded/index.ts'
 import type { LoopReport } from '../load/load-watch.ts'
 import type { Loop } from './loop.ts'
 import type { ThreadReport } from './node-threads.ts'
@@ -69,7 +69,7 @@ export class ThreadWatch {
         refresh: async () => void (await polled.poll(maxScrapeWaitMs)),
       }
     })
-    return spreadView(own, this.#loop.threads, others)
+    return shardedView(own, this.#loop.threads, others)
   }
 
   onRecovery(thread: number, progress: RecoveryProgress): void {

@@ -1,6 +1,6 @@
 /** Each scenario runs a `Cloud` and returns its figures. Times are in ms, and a share is a part of the disk's cap on bytes. */
 
-import { PartitionThreads } from '../../../../src/broker/replication/spread/partition-threads.ts'
+import { PartitionThreads } from '../../../../src/broker/replication/sharded/partition-threads.ts'
 import { assert } from '../../../../src/foundation/base/index.ts'
 import { type Background, backlog, cleanerSettings, compaction, move, returningNode, scrub } from './background.ts'
 import { Cloud, type CloudOptions } from './cloud.ts'

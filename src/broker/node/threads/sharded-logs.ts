@@ -27,7 +27,7 @@ export type NodeLogs = Pick<
 >
 
 /** The log managers of all threads, as the first thread sees them. A directory is online only if it is on every thread. */
-export class SpreadLogs implements NodeLogs {
+export class ShardedLogs implements NodeLogs {
   readonly clusterId: string
   readonly metadataDirectory: string
   readonly metadataDirectoryId: Uuid

@@ -1,12 +1,12 @@
 /**
- * replication/spread: one `ReplicaService` over the replica managers of several threads. Only a broker with more than one
+ * replication/sharded: one `ReplicaService` over the replica managers of several threads. Only a broker with more than one
  * data thread loads it.
  *
- * `PartitionThreads` says which thread has a partition. `SpreadReplicas` splits a request, and `replicaCalls` serves the parts
- * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `spread-fetch.ts` joins the parts of a fetch.
+ * `PartitionThreads` says which thread has a partition. `ShardedReplicas` splits a request, and `replicaCalls` serves the parts
+ * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `sharded-fetch.ts` joins the parts of a fetch.
  * `remote-watches.ts` tells a fetch session when its idle partitions on other threads change.
  * `sent-push.ts` relays a follower's connection to the thread of its partitions.
- * `SpreadLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
+ * `ShardedLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
  * `replica-stats.ts` has the replicas of all threads for metrics and the console.
  *
  * Invariants:
@@ -17,6 +17,6 @@
 export { type LeaderCalls, type LeaderEvents, leaderCalls } from './leader-calls.ts'
 export { PartitionThreads } from './partition-threads.ts'
 export { type ReplicaCalls, replicaCalls } from './replica-calls.ts'
-export { ReplicaStats, replicaStats, type SentStats, spreadView } from './replica-stats.ts'
-export { SpreadLeaders } from './spread-leaders.ts'
-export { SpreadReplicas } from './spread-replicas.ts'
+export { ReplicaStats, replicaStats, type SentStats, shardedView } from './replica-stats.ts'
+export { ShardedLeaders } from './sharded-leaders.ts'
+export { ShardedReplicas } from './sharded-replicas.ts'

@@ -29,10 +29,10 @@ import type { ReplicaCalls } from './replica-calls.ts'
 import { addBatch, cloneable, receivedOutcomes, type SentAppends } from './sent-appends.ts'
 import { receivedRead, type SentFetch, sentFetch } from './sent-fetch.ts'
 import { relayedPush } from './sent-push.ts'
-import { joinParts, type PlacedPart } from './spread-fetch.ts'
+import { joinParts, type PlacedPart } from './sharded-fetch.ts'
 import { pay } from './thread-bill.ts'
 
-interface SpreadReplicasOptions {
+interface ShardedReplicasOptions {
   /** The index of this thread. */
   readonly index: number
   readonly threads: PartitionThreads
@@ -45,14 +45,14 @@ interface SpreadReplicasOptions {
 }
 
 /** The replicas of all threads, as one thread sees them. Unlike other services, it rejects when a thread has ended. */
-export class SpreadReplicas implements ReplicaService {
-  readonly #options: SpreadReplicasOptions
+export class ShardedReplicas implements ReplicaService {
+  readonly #options: ShardedReplicasOptions
   readonly #own: ReplicaManager
   /** By thread; undefined for this one. */
   readonly #watches: readonly (RemoteWatches | undefined)[]
   #lastFetchId = 0
 
-  constructor(options: SpreadReplicasOptions) {
+  constructor(options: ShardedReplicasOptions) {
     this.#options = options
     this.#own = options.own
     this.#watches = options.others.map((other) => other && new RemoteWatches(other))

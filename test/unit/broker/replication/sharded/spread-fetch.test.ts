@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { joinParts } from '../../../../../src/broker/replication/spread/spread-fetch.ts'
+import { joinParts } from '../../../../../src/broker/replication/sharded/sharded-fetch.ts'
 import { buildBatch } from '../../../../../src/foundation/protocol/index.ts'
 
 const batch = buildBatch({ records: [{ timestamp: 0, key: null, value: Buffer.alloc(100) }] })

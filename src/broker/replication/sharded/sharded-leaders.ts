@@ -14,7 +14,7 @@ import type {
 import { cell, type LeaderCalls, type LeaderEvents, type Leadership, notLeader } from './leader-calls.ts'
 import type { PartitionThreads } from './partition-threads.ts'
 
-interface SpreadLeadersOptions {
+interface ShardedLeadersOptions {
   readonly localId: BrokerId
   readonly image: () => MetadataImage
   readonly threads: PartitionThreads
@@ -31,12 +31,12 @@ interface SpreadLeadersOptions {
  * The leading replicas of all threads, as the first thread sees them. A partition of another thread gets a new stand-in
  * for each caller. Neither thread keeps anything of a stand-in that nobody watches.
  */
-export class SpreadLeaders implements LedReplicas, LeaderEvents {
-  readonly #options: SpreadLeadersOptions
+export class ShardedLeaders implements LedReplicas, LeaderEvents {
+  readonly #options: ShardedLeadersOptions
   readonly #watched = new Map<number, StandIn>()
   #lastId = 0
 
-  constructor(options: SpreadLeadersOptions) {
+  constructor(options: ShardedLeadersOptions) {
     this.#options = options
   }
 

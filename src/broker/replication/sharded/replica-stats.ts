@@ -155,7 +155,7 @@ interface StatsSource {
 }
 
 /** The replicas of all threads. `others` is by thread, and undefined for this one. */
-export function spreadView(
+export function shardedView(
   own: ReplicaView,
   threads: PartitionThreads,
   others: readonly (StatsSource | undefined)[],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PartitionThreads } from '../../../../../src/broker/replication/spread/index.ts'
+import { PartitionThreads } from '../../../../../src/broker/replication/sharded/index.ts'
 
 const upTo = (count: number) => [...Array(count).keys()]
 
