@@ -67,6 +67,7 @@ export { offloadFor } from './offload-for.ts'
 export { openIfExists } from './open-if-exists.ts'
 export { Pacer } from './pacer.ts'
 export type {
+  ChargedAccount,
   ClientPlatform,
   Clock,
   DirectoryEntry,
@@ -86,7 +87,6 @@ export type {
   Offload,
   OffloadTask,
   OpenMode,
-  Payer,
   Platform,
   Random,
   Socket,

@@ -1,6 +1,6 @@
-import type { Offload, Payer } from './ports.ts'
+import type { ChargedAccount, Offload } from './ports.ts'
 
-/** `offload`, with all tasks charged to `payer`. */
-export function offloadFor(offload: Offload, payer: Payer | undefined): Offload {
-  return payer === undefined ? offload : { run: (task, input) => offload.run(task, input, payer) }
+/** `offload`, with all tasks charged to `account`. */
+export function offloadFor(offload: Offload, account: ChargedAccount | undefined): Offload {
+  return account === undefined ? offload : { run: (task, input) => offload.run(task, input, account) }
 }

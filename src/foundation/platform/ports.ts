@@ -334,11 +334,11 @@ export interface Offload {
    * An error of the task rejects with an `OffloadError` of the same message. Inputs and results are structured-cloned;
    * Buffers come back as Uint8Array. `input` must not change until then: it is cloned when a worker is free.
    */
-  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer?: Payer): Promise<Output>
+  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, account?: ChargedAccount): Promise<Output>
 }
 
 /** The client that is charged for work which runs outside its request's handler. */
-export interface Payer {
+export interface ChargedAccount {
   /** Charges time of an event loop that has just been used. */
   charge(usedMs: number): void
   chargeWorker(usedMs: number): void

@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Offset, ProducerEpoch, ProducerId, Uuid } from '../../foundation/base/index.ts'
-import type { HeapClient, Payer } from '../../foundation/platform/index.ts'
+import type { ChargedAccount, HeapClient } from '../../foundation/platform/index.ts'
 import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { LogDisk } from './disk/disk-types.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './reads/read-types.ts'
@@ -36,7 +36,7 @@ export interface AppendOptions {
   /** The sender. Without one, a new producer is never refused for lack of memory. */
   readonly client?: HeapClient | undefined
   /** Is charged for the checks that run on a worker or in a later turn. */
-  readonly payer?: Payer | undefined
+  readonly account?: ChargedAccount | undefined
 }
 
 /** The coordinator's confirmation that the partition belongs to a producer's transaction. */

@@ -82,7 +82,7 @@ function responseOf(
     produceVersion: apiVersion,
     transactionalId: request.transactionalId ?? undefined,
     client: heapClientOf(context),
-    payer: context.connection.loop,
+    account: context.connection.loop,
   })
   return appended.then((outcomes) => replyOf(request, topics, outcomes, context))
 }

@@ -7,7 +7,7 @@ import { ServedWatches, type WatchCalls } from './remote-watches.ts'
 import { receivedAppends, type SentAppends, type SentOutcomes, sentOutcomes } from './sent-appends.ts'
 import { receivedFetch, type SentFetch, type SentRead, sentRead } from './sent-fetch.ts'
 import { type PushCalls, pushCalls } from './sent-push.ts'
-import { type Billed, ThreadBill } from './thread-bill.ts'
+import { type Charged, ThreadAccount } from './thread-account.ts'
 
 /** The calls with which one thread reaches the replicas of another. */
 export interface ReplicaCalls
@@ -17,10 +17,10 @@ export interface ReplicaCalls
     >,
     WatchCalls,
     PushCalls {
-  appendAll(sent: SentAppends): Promise<Billed<SentOutcomes>>
+  appendAll(sent: SentAppends): Promise<Charged<SentOutcomes>>
   append(request: Omit<AppendRequest, 'records'> & { readonly records: Uint8Array }): Promise<AppendOutcome>
   /** These three are those of `FetchPart`. The caller chooses `id`, and only the first read has `sent`. */
-  readFetch(id: number, limitBytes: number, sent: SentFetch | undefined): Promise<Billed<SentRead>>
+  readFetch(id: number, limitBytes: number, sent: SentFetch | undefined): Promise<Charged<SentRead>>
   waitFetch(id: number, missingBytes: number, maxWaitMs: number): Promise<void>
   closeFetch(id: number): void
 }
@@ -50,9 +50,9 @@ export function replicaCalls(
     ...watches.calls,
     ...pushCalls(replicas, arena),
     appendAll(sent) {
-      const bill = new ThreadBill(clock)
-      const appended = bill.time(() => replicas.appendAll({ ...receivedAppends(sent, theirs), payer: bill }))
-      return appended.then((outcomes) => bill.attachTo(sentOutcomes(outcomes)))
+      const account = new ThreadAccount(clock)
+      const appended = account.time(() => replicas.appendAll({ ...receivedAppends(sent, theirs), account: account }))
+      return appended.then((outcomes) => account.attachTo(sentOutcomes(outcomes)))
     },
     append: (request) => replicas.append({ ...request, records: asBuffer(request.records) }),
     appendMarker: (request) => replicas.appendMarker(request),
@@ -65,12 +65,12 @@ export function replicaCalls(
       if (sent !== undefined)
         parts.set(id, { part: replicas.openFetchPart(receivedFetch(sent, watches)), piece: undefined })
       const served = released(id)
-      const bill = new ThreadBill(clock)
-      const read = await bill.time(() => served.part.read(limitBytes))
+      const account = new ThreadAccount(clock)
+      const read = await account.time(() => served.part.read(limitBytes))
       served.piece = read.sizeBytes === 0 ? undefined : arena.take(read.sizeBytes)
-      const copy = bill.time(() => sentRead(read, served.piece))
+      const copy = account.time(() => sentRead(read, served.piece))
       served.part.close()
-      return bill.attachTo(copy)
+      return account.attachTo(copy)
     },
     waitFetch: (id, missingBytes, maxWaitMs) =>
       new Promise((resolve) => released(id).part.wait(missingBytes, maxWaitMs, resolve)),

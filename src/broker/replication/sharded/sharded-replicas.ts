@@ -30,7 +30,7 @@ import { addBatch, cloneable, receivedOutcomes, type SentAppends } from './sent-
 import { receivedRead, type SentFetch, sentFetch } from './sent-fetch.ts'
 import { relayedPush } from './sent-push.ts'
 import { joinParts, type PlacedPart } from './sharded-fetch.ts'
-import { pay } from './thread-bill.ts'
+import { pay } from './thread-account.ts'
 
 interface ShardedReplicasOptions {
   /** The index of this thread. */
@@ -60,7 +60,7 @@ export class ShardedReplicas implements ReplicaService {
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {
     const { index: here, threads, others, arenas } = this.#options
-    const { topics, payer, ...settings } = request
+    const { topics, account, ...settings } = request
     /** For each batch. */
     const threadOfBatch: number[] = []
     const own: TopicBatches[] = []
@@ -81,7 +81,7 @@ export class ShardedReplicas implements ReplicaService {
     if (sent.every((part) => part === undefined)) return this.#own.appendAll(request)
     const parts = sent.map((part, thread): Promise<readonly AppendOutcome[]> | undefined => {
       if (part !== undefined)
-        return others[thread]!.call('appendAll', part).then((billed) => receivedOutcomes(pay(billed, payer)))
+        return others[thread]!.call('appendAll', part).then((charged) => receivedOutcomes(pay(charged, account)))
       return thread === here && own.length > 0 ? this.#own.appendAll({ ...request, topics: own }) : undefined
     })
     // The request's memory is free only when every thread is done with it.
@@ -131,7 +131,7 @@ export class ShardedReplicas implements ReplicaService {
       read(limitBytes) {
         const read = other.call('readFetch', id, limitBytes, unsent)
         unsent = undefined
-        return read.then((billed) => receivedRead(pay(billed, request.payer), arena))
+        return read.then((charged) => receivedRead(pay(charged, request.account), arena))
       },
       // The next read reports a failure.
       wait: (missingBytes, maxWaitMs, onEnd) =>

@@ -1,4 +1,4 @@
-import type { Clock, Payer } from '../../platform/index.ts'
+import type { ChargedAccount, Clock } from '../../platform/index.ts'
 import { ConnectionClosedError } from '../errors.ts'
 import { type Account, type Accounts, KindQueues, notLoggedIn } from './accounts.ts'
 import { unknownKind, type WorkKind } from './work-kind.ts'
@@ -17,7 +17,7 @@ interface Scheduler {
 const maxKinds = 8
 
 /** A connection, or another source of work, as the scheduler sees it. It has not logged in until `identify` names a user. */
-export class LoopClient implements Payer {
+export class LoopClient implements ChargedAccount {
   readonly address: string
   software = ''
   /** The kind of its latest request. */

@@ -1,5 +1,5 @@
 /** Checks the records of a compressed batch while they are decompressed, so that memory doesn't depend on their size. */
-import type { Offload, OffloadTask, Payer, Platform, Timers } from '../../platform/index.ts'
+import type { ChargedAccount, Offload, OffloadTask, Platform, Timers } from '../../platform/index.ts'
 import { BatchView } from '../batches/batch-view.ts'
 import { walkChunks } from '../batches/records.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from '../faults.ts'
@@ -50,16 +50,16 @@ export type CompressedWalk =
 
 /**
  * As `walkRecords`. A large batch is walked by a worker. A small one that does not fit into this turn waits for the next turn
- * of `payer`, and must not change meanwhile. Without a payer, a worker gets a copy of it.
+ * of `payer`, and must not change meanwhile. Without an account, a worker gets a copy of it.
  */
 export function walkCompressed(
   batch: BatchView,
   { offload, timers }: Workers,
   limits = noLimits,
-  payer?: Payer,
+  account?: ChargedAccount,
 ): CompressedWalk | Promise<CompressedWalk> {
   const inlineBytes = codecById(batch.codecId) === 'gzip' ? maxInlineGzipBytes : maxInlineBytes
-  const onWorker = () => walkOnWorker(batch, offload, limits, payer)
+  const onWorker = () => walkOnWorker(batch, offload, limits, account)
   const inline = () => {
     const walked = walk(batch, {
       ...limits,
@@ -82,20 +82,20 @@ export function walkCompressed(
   }
   if (2 * batch.sizeBytes > inlineBytes) return onWorker()
   if ((walksOfTurn.get(timers) ?? 0) < maxInlineWalksPerTurn) return inline()
-  return payer?.queueTurn?.().then(inline) ?? onWorker()
+  return account?.queueTurn?.().then(inline) ?? onWorker()
 }
 
 async function walkOnWorker(
   batch: BatchView,
   offload: Offload,
   limits: WalkLimits,
-  payer: Payer | undefined,
+  account: ChargedAccount | undefined,
 ): Promise<CompressedWalk> {
   // An exact copy: a slice would be cloned with all of the memory it is part of.
   const bytes = new Uint8Array(batch.bytes)
-  const walked = await offload.run(walkTask, { bytes, limits: { ...limits, giveUpBytes: maxShortBytes } }, payer)
+  const walked = await offload.run(walkTask, { bytes, limits: { ...limits, giveUpBytes: maxShortBytes } }, account)
   return isTooLarge(walked) && limits.maxBytes > maxShortBytes
-    ? await offload.run(walkTask, { bytes, limits }, payer)
+    ? await offload.run(walkTask, { bytes, limits }, account)
     : walked
 }
 

@@ -1,6 +1,6 @@
 import { assert, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { AppendRules } from '../../../foundation/config/index.ts'
-import { nextTurn, offloadFor, type Payer, type Timers } from '../../../foundation/platform/index.ts'
+import { type ChargedAccount, nextTurn, offloadFor, type Timers } from '../../../foundation/platform/index.ts'
 import {
   BatchView,
   codecById,
@@ -37,14 +37,15 @@ export function checkAppendRules(
     return checkAppendRules(checkScheduled(validation, log, options, environment), log, rest, options, environment)
   }
   if (rules.validatedParts.length === 0) return validation
-  if (environment.checkSchemas === undefined) return checkSchemas(validation, topic, rules, environment, options.payer)
+  if (environment.checkSchemas === undefined)
+    return checkSchemas(validation, topic, rules, environment, options.account)
   return environment.checkSchemas(validation.bytes, topic, rules).then((refusal) => refusal ?? validation)
 }
 
 async function checkScheduled(
   view: BatchView,
   log: TopicPartition,
-  { client, payer }: AppendOptions,
+  { client, account }: AppendOptions,
   environment: LogEnvironment,
 ): Promise<Validation> {
   assert(environment.checkScheduled !== undefined, 'a log that takes appends has a check for scheduled records')
@@ -52,7 +53,7 @@ async function checkScheduled(
     const recordBytes = await openRecordBytesOff(
       view,
       maxUnpackedBytes,
-      offloadFor(environment.platform.offload, payer),
+      offloadFor(environment.platform.offload, account),
     )
     return (await environment.checkScheduled(log.topic, log.partition, readRecords(view, recordBytes), client)) ?? view
   } catch (error) {
@@ -78,7 +79,7 @@ function checkSchemas(
   topic: string,
   rules: AppendRules,
   environment: RegistryEnvironment,
-  payer?: Payer,
+  account?: ChargedAccount,
 ): Validation | Promise<Validation> {
   const validator = environment.recordValidator?.()
   if (validator === undefined) {
@@ -87,7 +88,7 @@ function checkSchemas(
   }
   const check = new SchemaCheck(validation, topic, rules, validator, environment.platform.timers)
   if (codecById(validation.codecId) === 'none') return check.run(validation.recordBytes)
-  return openRecordBytesOff(validation, maxUnpackedBytes, offloadFor(environment.platform.offload, payer)).then(
+  return openRecordBytesOff(validation, maxUnpackedBytes, offloadFor(environment.platform.offload, account)).then(
     (recordBytes) => check.run(recordBytes),
     refusalOfUnreadable,
   )

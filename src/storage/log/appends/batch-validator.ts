@@ -62,7 +62,7 @@ export function validateBatch(
     options.origin === 'client' && config.compressionType !== 'producer' && codecNamed(config.compressionType) !== codec
   if (codec === 'none' && !mustRepack) return checkRecords(view, config, nowMs) ?? stamp(view, config, nowMs)
   const target = mustRepack ? codecNamed(config.compressionType) : undefined
-  const offload = offloadFor(environment.platform.offload, options.payer)
+  const offload = offloadFor(environment.platform.offload, options.account)
   if (codec === 'none')
     return checkRecords(view, config, nowMs) ?? repack({ view, config, nowMs, target, offload }, false)
   // Compaction and recompression hold all records of a batch in memory.
@@ -72,7 +72,7 @@ export function validateBatch(
   if (maySkip && isHeaderPlausible(view, config, nowMs)) return stamp(view, config, nowMs)
   const maxBytes = mustOpen ? maxUnpackedBytes : Number.POSITIVE_INFINITY
   const limits = { maxBytes, maxRecordBytes, legalTimes: legalTimesOf(config, nowMs) }
-  return judgeWalk(walkCompressed(view, environment.platform, limits, options.payer), {
+  return judgeWalk(walkCompressed(view, environment.platform, limits, options.account), {
     view,
     config,
     nowMs,

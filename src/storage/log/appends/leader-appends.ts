@@ -112,7 +112,7 @@ export class LeaderAppends {
     const { clock } = this.#environment.platform
     const startMs = clock.monotonic()
     const validation = this.#validate(records, options)
-    options.payer?.charge(clock.monotonic() - startMs)
+    options.account?.charge(clock.monotonic() - startMs)
     return await this.#appendWhenValidated(validation, options)
   }
 

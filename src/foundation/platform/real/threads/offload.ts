@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads'
 import { assert, FairQueue } from '../../../base/index.ts'
 import { OffloadError } from '../../errors.ts'
-import type { Offload, OffloadTask, Payer } from '../../ports.ts'
+import type { ChargedAccount, Offload, OffloadTask } from '../../ports.ts'
 import { nativeTimers } from '../native-timers.ts'
 import { moduleExtension } from './module-extension.ts'
 import type { OffloadRequest, OffloadResponse } from './worker-messages.ts'
@@ -10,7 +10,7 @@ interface PendingTask extends OffloadRequest {
   /** Holds only this task. */
   readonly queue: FairQueue<PendingTask>
   readonly sizeBytes: number
-  readonly payer: Payer | undefined
+  readonly account: ChargedAccount | undefined
   readonly resolve: (result: never) => void
   readonly reject: (error: Error) => void
 }
@@ -43,19 +43,23 @@ export class RealOffload implements Offload {
   /** Resolves when the latest long task has ended. */
   #longTasks: Promise<void> = Promise.resolve()
 
-  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer?: Payer): Promise<Output> {
-    if (task.isLong?.(input) !== true) return this.#enqueue(task, input, payer)
-    const result = this.#longTasks.then(() => this.#enqueue(task, input, payer))
+  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, account?: ChargedAccount): Promise<Output> {
+    if (task.isLong?.(input) !== true) return this.#enqueue(task, input, account)
+    const result = this.#longTasks.then(() => this.#enqueue(task, input, account))
     const ignore = (): void => {}
     this.#longTasks = result.then(ignore, ignore)
     return result
   }
 
-  #enqueue<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer: Payer | undefined): Promise<Output> {
+  #enqueue<Input, Output>(
+    task: OffloadTask<Input, Output>,
+    input: Input,
+    account: ChargedAccount | undefined,
+  ): Promise<Output> {
     return new Promise<Output>((resolve, reject) => {
       const sizeBytes = overheadBytes + (task.sizeOf?.(input) ?? 0)
       const queue = new FairQueue(this.#waiting, sizeBytes)
-      queue.push({ queue, sizeBytes, module: task.module, name: task.name, input, payer, resolve, reject })
+      queue.push({ queue, sizeBytes, module: task.module, name: task.name, input, account, resolve, reject })
       void this.#dispatch()
     })
   }
@@ -75,7 +79,7 @@ export class RealOffload implements Offload {
       const task = worker.task
       assert(task !== undefined, 'a worker answers only what it was asked')
       worker.task = undefined
-      task.payer?.chargeWorker(response.usedMs)
+      task.account?.chargeWorker(response.usedMs)
       if ('error' in response) task.reject(new OffloadError(response.error))
       else task.resolve(response.result as never)
       this.#next(worker)

@@ -24,7 +24,7 @@ test.each([3, 4, 5, 6, 7, 8, 9, 10, 11, 12])('Produce %i appends and answers', a
       origin: 'client',
       produceVersion: version,
       client: { principal: 'User:ANONYMOUS', address: '10.0.0.9', clientId: 'test' },
-      payer: expect.objectContaining({ address: '10.0.0.9' }),
+      account: expect.objectContaining({ address: '10.0.0.9' }),
     },
   ])
   expect(response.responses).toMatchObject([

@@ -152,7 +152,7 @@ test("a client's small batches beyond the first few wait for its next turns", as
   const batch = batchAround('zstd', compress('zstd', recordBytesOf(3, 330_000)))
   const turns: (() => void)[] = []
   const payer = { charge() {}, chargeWorker() {}, queueTurn: () => new Promise<void>((resolve) => turns.push(resolve)) }
-  const options = { leaderEpoch: epoch, origin: 'client', payer } as const
+  const options = { leaderEpoch: epoch, origin: 'client', account: payer } as const
   await simulation.runFor(1)
   const results = Array.from({ length: 7 }, () =>
     validateBatch(batch, options, topicConfig({}), nowMs, { platform, trustsPlausibleHeaders: false }),

@@ -1,14 +1,14 @@
-import type { Clock, Payer } from '../../../foundation/platform/index.ts'
+import type { ChargedAccount, Clock } from '../../../foundation/platform/index.ts'
 
 /** A result from another thread, with the time that it has cost there. */
-export interface Billed<Result> {
+export interface Charged<Result> {
   readonly result: Result
   readonly loopMs: number
   readonly workerMs: number
 }
 
 /** Sums the time that this thread spends on a call for another thread's client. */
-export class ThreadBill implements Payer {
+export class ThreadAccount implements ChargedAccount {
   readonly #clock: Clock
   #loopMs = 0
   #workerMs = 0
@@ -33,14 +33,17 @@ export class ThreadBill implements Payer {
     return result
   }
 
-  attachTo<Result>(result: Result): Billed<Result> {
+  attachTo<Result>(result: Result): Charged<Result> {
     return { result, loopMs: this.#loopMs, workerMs: this.#workerMs }
   }
 }
 
-/** Charges the bill to `payer`, and returns the result. */
-export function pay<Result>({ result, loopMs, workerMs }: Billed<Result>, payer: Payer | undefined): Result {
-  if (loopMs > 0) payer?.charge(loopMs)
-  if (workerMs > 0) payer?.chargeWorker(workerMs)
+/** Charges the time to `account`, and returns the result. */
+export function pay<Result>(
+  { result, loopMs, workerMs }: Charged<Result>,
+  account: ChargedAccount | undefined,
+): Result {
+  if (loopMs > 0) account?.charge(loopMs)
+  if (workerMs > 0) account?.chargeWorker(workerMs)
   return result
 }
