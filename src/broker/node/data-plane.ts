@@ -66,7 +66,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     askForIsrs: askForIsrs(coordination),
     reportReplicas: (reports) => coordination.reportReplicas(reports),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
-    onFollowerFetch: (...input) => followers.onFetch(...input),
+    onFollowerFetch: (...input) => followers.onProgress(...input),
     shareStarts: async () => await coordinators.share.allStarts(),
     scheduleCall: (request) => coordinators.scheduleCall(request),
     onSlowFollower: (replica, isSlow) => {

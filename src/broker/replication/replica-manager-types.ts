@@ -4,7 +4,7 @@ import type { TopicConfig } from '../../foundation/config/index.ts'
 import type { Platform } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import type { LogManager, LogSpec, PartitionLog } from '../../storage/log/index.ts'
-import type { FetchersOptions } from './follower/fetchers.ts'
+import type { LeaderLinksOptions } from './follower/leader-links.ts'
 import type { WantedIsr } from './leader/in-sync-replicas.ts'
 import type { AskForIsrs } from './leader/isr-changes.ts'
 import type { TransactionMembership } from './leader/transaction-membership.ts'
@@ -49,7 +49,7 @@ export interface ReplicaManagerOptions extends TieringOptions {
   readonly maxFollowerDelayMs?: number
   /** See `SlowFollowers`. Without it, producers are never slowed. */
   readonly leastProducerPart?: number
-  readonly fetching: Pick<FetchersOptions, 'listenerName' | 'security' | 'settings' | 'metrics'>
+  readonly fetching: Pick<LeaderLinksOptions, 'listenerName' | 'security' | 'settings' | 'metrics'>
   readonly quotas: ReplicationQuotas
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership

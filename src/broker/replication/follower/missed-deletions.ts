@@ -34,7 +34,7 @@ export class MissedDeletions implements DeletionWatch {
     this.#removedBelow = removedBelow
   }
 
-  onFetch({ replica, fetchOffset, logStartOffset, hasMoreUnderWay }: FollowerFetch, highWatermark: Offset): void {
+  onProgress({ replica, fetchOffset, logStartOffset, hasMoreUnderWay }: FollowerFetch, highWatermark: Offset): void {
     const isBehind = fetchOffset < highWatermark || fetchOffset < this.#removedBelow
     // Batches under way may have been read before a deletion was removed.
     const isEmpty = fetchOffset === logStartOffset && hasMoreUnderWay !== true

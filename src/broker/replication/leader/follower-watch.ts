@@ -69,7 +69,7 @@ export class FollowerWatch {
     return count === (isSlow ? 1 : 0)
   }
 
-  onFetch(replica: BrokerId, maxWaitMs: number): void {
+  onProgress(replica: BrokerId, maxWaitMs: number): void {
     if (maxWaitMs <= this.#ownWaitMs) this.#longerWaits.delete(replica)
     else if (this.#longerWaits.size < maxLongerWaits) this.#longerWaits.set(replica, maxWaitMs - this.#ownWaitMs)
     const follower = this.#followers.get(replica)

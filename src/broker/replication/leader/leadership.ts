@@ -125,8 +125,8 @@ export class Leadership {
     const { inSync } = this
     const { isLeader, log, highWatermark } = this.#leader
     if (!isLeader) return
-    inSync.onFetch(fetch, log.logEndOffset, nowMs)
-    this.deletionWatch.onFetch(fetch, highWatermark)
+    inSync.onProgress(fetch, log.logEndOffset, nowMs)
+    this.deletionWatch.onProgress(fetch, highWatermark)
     if (fetch.fetchOffset > log.storedOffset) this.#options.onOvertaken?.()
     this.#starts.note(fetch.replica, fetch.logStartOffset)
     if (inSync.expand(fetch.replica, highWatermark, this.#mayJoinIsr)) this.#leader.requestIsr(inSync)

@@ -50,7 +50,7 @@ export type CompressedWalk =
 
 /**
  * As `walkRecords`. A large batch is walked by a worker. A small one that does not fit into this turn waits for the next turn
- * of `payer`, and must not change meanwhile. Without an account, a worker gets a copy of it.
+ * of `account`, and must not change meanwhile. Without an account, a worker gets a copy of it.
  */
 export function walkCompressed(
   batch: BatchView,

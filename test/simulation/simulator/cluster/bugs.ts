@@ -57,8 +57,8 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   'a follower acknowledges more than it has': {
     property: 'candidates have all that is committed',
     install: () =>
-      replacing(InSyncReplicas, 'onFetch', (onFetch, [fetch, leaderEndOffset, nowMs]) =>
-        onFetch({ ...fetch, fetchOffset: Math.min(fetch.fetchOffset + 3, leaderEndOffset) }, leaderEndOffset, nowMs),
+      replacing(InSyncReplicas, 'onProgress', (onProgress, [fetch, leaderEndOffset, nowMs]) =>
+        onProgress({ ...fetch, fetchOffset: Math.min(fetch.fetchOffset + 3, leaderEndOffset) }, leaderEndOffset, nowMs),
       ),
   },
 

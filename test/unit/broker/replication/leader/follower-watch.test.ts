@@ -29,18 +29,18 @@ test('a leader is unreachable only when all its in-sync followers are silent', (
   const { time, watch, setIsrs } = setUp()
   setIsrs([self, second], [self, third])
   time.advance(1000)
-  watch.onFetch(second, 500)
+  watch.onProgress(second, 500)
   time.advance(1000)
   expect([watch.silentFor(2000), watch.isUnreachable(2000)]).toEqual([[third], false])
   time.advance(1000)
   expect(watch.isUnreachable(2000)).toBe(true)
-  watch.onFetch(third, 500)
+  watch.onProgress(third, 500)
   expect([watch.silentFor(2000), watch.isUnreachable(2000)]).toEqual([[second], false])
 })
 
 test("a follower with a longer poll than the leader's is not silent while it waits", () => {
   const { time, watch, setIsrs } = setUp()
-  watch.onFetch(second, 5000)
+  watch.onProgress(second, 5000)
   setIsrs([self, second])
   time.advance(6250)
   expect(watch.isUnreachable(2000)).toBe(false)
@@ -91,9 +91,9 @@ test('a follower is slow from the first report of a thread until the last thread
 test('longer polls are kept for 1,000 followers, and forgotten when they are usual again', () => {
   const { watch, setIsrs } = setUp()
   setIsrs([self, second, third])
-  for (let id = 1002; id >= second; id--) watch.onFetch(id as BrokerId, 5000)
+  for (let id = 1002; id >= second; id--) watch.onProgress(id as BrokerId, 5000)
   expect(watch.silentFor(0)).toEqual([second])
-  watch.onFetch(third, 500)
+  watch.onProgress(third, 500)
   expect(watch.silentFor(0)).toEqual([second, third])
 })
 

@@ -39,8 +39,8 @@ describe('InSyncReplicas', () => {
 
   test('takes out a follower that did not catch up for the lag time, and nobody who did', () => {
     const replicas = led()
-    replicas.onFetch(fetch(b, 120), 120, 900)
-    replicas.onFetch(fetch(c, 110), 120, 900)
+    replicas.onProgress(fetch(b, 120), 120, 900)
+    replicas.onProgress(fetch(c, 110), 120, 900)
     expect(replicas.shrink(120, 1000, maxLagMs)).toBe(false)
     expect(replicas.shrink(120, 1001, maxLagMs)).toBe(true)
     expect(replicas.wanted?.isr).toEqual([1, 2])
@@ -50,25 +50,25 @@ describe('InSyncReplicas', () => {
     const replicas = led()
     for (let n = 1; n <= 50; n++) {
       // Each fetch has what was the end at the fetch before; the end itself is never reached.
-      replicas.onFetch(fetch(b, 100 + n * 10), 110 + n * 10, n * 500)
-      replicas.onFetch(fetch(c, 100 + n * 10), 110 + n * 10, n * 500)
+      replicas.onProgress(fetch(b, 100 + n * 10), 110 + n * 10, n * 500)
+      replicas.onProgress(fetch(c, 100 + n * 10), 110 + n * 10, n * 500)
     }
     expect(replicas.shrink(1000, 25_100, maxLagMs)).toBe(false)
   })
 
   test('a follower with nothing to fetch stays in however long it is silent', () => {
     const replicas = led([1, 2])
-    replicas.onFetch(fetch(b, 100), 100, 10)
+    replicas.onProgress(fetch(b, 100), 100, 10)
     expect(replicas.shrink(100, 1_000_000, maxLagMs)).toBe(false)
   })
 
   test('wants a follower in when it has all that is committed and this leader epoch, and may join', () => {
     const replicas = led([1, 2])
-    replicas.onFetch(fetch(c, 99), 130, 10)
+    replicas.onProgress(fetch(c, 99), 130, 10)
     expect(replicas.expand(c, 90, anyone)).toBe(false) // it may hold what another epoch left behind
-    replicas.onFetch(fetch(c, 119), 130, 20)
+    replicas.onProgress(fetch(c, 119), 130, 20)
     expect(replicas.expand(c, 120, anyone)).toBe(false) // not all that is committed
-    replicas.onFetch(fetch(c, 120), 130, 30)
+    replicas.onProgress(fetch(c, 120), 130, 30)
     expect(replicas.expand(c, 120, () => false)).toBe(false)
     expect(replicas.expand(c, 120, anyone)).toBe(true)
     expect(replicas.wanted).toEqual({ isr: [1, 2, 3], partitionEpoch: 7 })
@@ -78,7 +78,7 @@ describe('InSyncReplicas', () => {
 
   test('counts whoever may be in sync until the answer is known', () => {
     const replicas = led()
-    replicas.onFetch(fetch(b, 120), 120, 1)
+    replicas.onProgress(fetch(b, 120), 120, 1)
     expect(replicas.shrink(120, 2000, maxLagMs)).toBe(true)
     expect(replicas.maximal).toEqual([1, 2, 3])
     replicas.onResponse(replicas.wanted!, { ok: true, isr: [leader, b], partitionEpoch: 8 as PartitionEpoch })
@@ -88,8 +88,8 @@ describe('InSyncReplicas', () => {
 
   test('asks for one change at a time, and not for the same again while it is outdated', () => {
     const replicas = led([1])
-    replicas.onFetch(fetch(b, 100), 100, 1)
-    replicas.onFetch(fetch(c, 100), 100, 1)
+    replicas.onProgress(fetch(b, 100), 100, 1)
+    replicas.onProgress(fetch(c, 100), 100, 1)
     expect(replicas.expand(b, 100, anyone)).toBe(true)
     expect(replicas.expand(c, 100, anyone)).toBe(false)
     const asked = replicas.wanted!
@@ -102,7 +102,7 @@ describe('InSyncReplicas', () => {
 
   test('what is refused is as if it was never asked for', () => {
     const replicas = led([1])
-    replicas.onFetch(fetch(b, 100), 100, 1)
+    replicas.onProgress(fetch(b, 100), 100, 1)
     expect(replicas.expand(b, 100, anyone)).toBe(true)
     replicas.onResponse(replicas.wanted!, { ok: false, reason: 'refused' })
     expect(replicas.maximal).toEqual([1])
@@ -110,7 +110,7 @@ describe('InSyncReplicas', () => {
 
   test('an answer that the metadata has overtaken changes nothing', () => {
     const replicas = led([1])
-    replicas.onFetch(fetch(b, 100), 100, 1)
+    replicas.onProgress(fetch(b, 100), 100, 1)
     expect(replicas.expand(b, 100, anyone)).toBe(true)
     const asked = replicas.wanted!
     replicas.applyImage(image([1, 3], 9))
@@ -120,14 +120,14 @@ describe('InSyncReplicas', () => {
 
   test('a request of a run of the broker that has ended says nothing', () => {
     const replicas = led([1])
-    replicas.onFetch(fetch(b, 0, 12), 120, 1)
-    replicas.onFetch(fetch(b, 120, 11), 120, 2)
+    replicas.onProgress(fetch(b, 0, 12), 120, 1)
+    replicas.onProgress(fetch(b, 120, 11), 120, 2)
     expect([replicas.offsetOf(b), replicas.brokerEpochOf(b)]).toEqual([0, 12])
   })
 
   test('the low watermark is the lowest log start of who is alive', () => {
     const replicas = led([1, 2])
-    replicas.onFetch({ ...fetch(b, 120), logStartOffset: 30 }, 120, 1)
+    replicas.onProgress({ ...fetch(b, 120), logStartOffset: 30 }, 120, 1)
     expect(replicas.lowWatermark(50, anyone)).toBe(0) // nothing is known of c
     expect(replicas.lowWatermark(50, (replica) => replica === b)).toBe(30)
     expect(replicas.lowWatermark(20, (replica) => replica === b)).toBe(20)
@@ -136,9 +136,9 @@ describe('InSyncReplicas', () => {
   test('the low watermark counts who is not alive and may lead without being in sync again', () => {
     const replicas = new InSyncReplicas(image([1, 2], 7, { elr: [c] }), leader, 100, 0)
     const nobody = () => false
-    replicas.onFetch({ ...fetch(b, 120), logStartOffset: 30 }, 120, 1)
+    replicas.onProgress({ ...fetch(b, 120), logStartOffset: 30 }, 120, 1)
     expect(replicas.lowWatermark(50, nobody)).toBe(0)
-    replicas.onFetch({ ...fetch(c, 110), logStartOffset: 20 }, 120, 1)
+    replicas.onProgress({ ...fetch(c, 110), logStartOffset: 20 }, 120, 1)
     expect(replicas.lowWatermark(50, nobody)).toBe(20)
     replicas.applyImage(image([1], 8, { elr: [b] }))
     expect(replicas.lowWatermark(50, nobody)).toBe(30)
@@ -172,7 +172,7 @@ describe('InSyncReplicas', () => {
         for (const [i, { kind, who, offset }] of steps.entries()) {
           const nowMs = i * 200
           const { wanted } = replicas
-          if (kind === 'fetch') replicas.onFetch(fetch(who, offset), 140, nowMs)
+          if (kind === 'fetch') replicas.onProgress(fetch(who, offset), 140, nowMs)
           else if (kind === 'expand') replicas.expand(who, offset, anyone)
           else if (kind === 'shrink') replicas.shrink(140, nowMs, maxLagMs)
           else if (wanted === undefined) continue
@@ -210,8 +210,8 @@ test('a leader learns the ELR from metadata whose ISR it knows from the answer a
 /** The followers 2 and 3 have stored up to 110 and 120. */
 function staggered(): InSyncReplicas {
   const inSync = led()
-  inSync.onFetch(fetch(b, 110), 130, 0)
-  inSync.onFetch(fetch(c, 120), 130, 0)
+  inSync.onProgress(fetch(b, 110), 130, 0)
+  inSync.onProgress(fetch(c, 120), 130, 0)
   return inSync
 }
 
@@ -295,7 +295,7 @@ test.each([
   ],
 ])('the lag of a follower that %s counts from the time of that end', (_, fetches, caughtUpMs) => {
   const inSync = led([1, 2])
-  for (const [i, [offset, endOffset]] of fetches.entries()) inSync.onFetch(fetch(b, offset!), endOffset!, i + 1)
+  for (const [i, [offset, endOffset]] of fetches.entries()) inSync.onProgress(fetch(b, offset!), endOffset!, i + 1)
   expect([0, 1].map((ms) => inSync.shrink(200, caughtUpMs + maxLagMs + ms, maxLagMs))).toEqual([false, true])
 })
 

@@ -46,7 +46,7 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTim
     },
   }
   const fetch = (replica: BrokerId, fetchOffset = leader.log.storedOffset) => {
-    inSync.onFetch({ replica, brokerEpoch: -1, fetchOffset, logStartOffset: 0 }, fetchOffset, time.monotonic())
+    inSync.onProgress({ replica, brokerEpoch: -1, fetchOffset, logStartOffset: 0 }, fetchOffset, time.monotonic())
     if (inSync.expand(replica, leader.highWatermark, () => slow.admits(leader, replica))) leader.requestIsr()
   }
   /** Appends a record every 50 ms, which `followers` fetch. */

@@ -10,21 +10,21 @@ import type { Partition } from '../partition.ts'
 import { addressOf, type LeaderOptions } from './leader-connection.ts'
 import { LeaderLink } from './leader-link.ts'
 
-export interface FetchersOptions extends Omit<LeaderOptions, 'leaderId' | 'endpoint' | 'fetches'> {
+export interface LeaderLinksOptions extends Omit<LeaderOptions, 'leaderId' | 'endpoint' | 'fetches'> {
   readonly metrics?: Metrics
   /** The listener over which brokers replicate. */
   readonly listenerName: string
 }
 
 /** One link to each leader that this broker follows. */
-export class Fetchers {
-  readonly #options: FetchersOptions
+export class LeaderLinks {
+  readonly #options: LeaderLinksOptions
   readonly #byLeader = new Map<BrokerId, LeaderLink>()
   /** The leader and leader epoch that each partition follows. */
   readonly #followed = new Map<Partition, { readonly leader: BrokerId; readonly leaderEpoch: LeaderEpoch }>()
   #image: MetadataImage | undefined
 
-  constructor(options: FetchersOptions) {
+  constructor(options: LeaderLinksOptions) {
     this.#options = options
   }
 
