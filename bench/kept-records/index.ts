@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from '../../src/client/engine/index.ts'
-import { KeptRecords, keptRecord } from '../../src/client/jobs/index.ts'
-import { keptName } from '../../src/foundation/jobs/index.ts'
+import { StateRecords, stateRecord } from '../../src/client/jobs/index.ts'
+import { stateName } from '../../src/foundation/jobs/index.ts'
 import { createClientPlatform } from '../../src/foundation/platform/index.ts'
 import { openQueue, work } from '../../src/queue.ts'
 import type { Context } from '../benchmark.ts'
@@ -51,9 +51,9 @@ async function measureLoad({ results }: Context): Promise<void> {
   await using _worker = await work({ ...target, group: 'workers', onError: () => undefined }, () => undefined)
   const cluster = await Cluster.connect({ platform: createClientPlatform(), ...target, timeoutMs: 600_000 })
   try {
-    const records = new KeptRecords(cluster, target.topic, { creates: false })
+    const records = new StateRecords(cluster, target.topic, { creates: false })
     const recordOf = (index: number) =>
-      keptRecord(keptName('done', `token.${index}`), { result }, { forMs: 86_400_000 })
+      stateRecord(stateName('done', `token.${index}`), { result }, { forMs: 86_400_000 })
     for (let count = 0; count < resultCount;) await records.write(Array.from({ length: 2000 }, () => recordOf(count++)))
     await node.processes.node(1).stop()
     await node.processes.launch(1).whenServing()

@@ -21,7 +21,7 @@ const concurrency = 500
 export async function fillToClear(bootstrapServers: string, topic: ClearedQueue, jobCount: number): Promise<void> {
   const [target, state] = [{ bootstrapServers, topic, timeoutMs }, clearedQueues[topic]]
   await using queue = await (topic === 'plain' ? openQueue(target) : openQueue({ ...target, track: { for: '24h' } }))
-  // A million tracked, unique jobs have more kept records than a schedule topic takes by default.
+  // A million tracked, unique jobs have more state records than a schedule topic takes by default.
   const limit = ['configs', 'alter', 'topic', `${topic}.scheduled`, '--set', 'schedule.max.kept=10000000']
   if (topic !== 'plain') {
     const { exitCode, output } = await runProgram(process.execPath, [rookeryMain, ...limit, '-b', bootstrapServers])

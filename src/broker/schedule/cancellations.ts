@@ -5,12 +5,12 @@
  * so no expiry that `cancel` could choose is long enough. When that expiry has come, the scheduler therefore looks at the oldest
  * record of the target. Unless it is younger than the cancellation, it keeps that for another day. This is decided in memory only.
  */
-import { keptKey, keptName } from '../../foundation/jobs/index.ts'
+import { stateKey, stateName } from '../../foundation/jobs/index.ts'
 import type { ScheduleCall } from './ports.ts'
 
 /** Also the margin for a producer whose clock was ahead, so that the oldest record seems younger than the jobs behind it. */
 export const cancellationStepMs = 86_400_000
-const cancelPrefix = keptKey(keptName('cancel', ''))
+const cancelPrefix = stateKey(stateName('cancel', ''))
 
 export function isCancellation(key: Buffer): boolean {
   return cancelPrefix.equals(key.subarray(0, cancelPrefix.length))

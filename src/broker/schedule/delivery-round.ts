@@ -13,7 +13,7 @@
  * A refusal by the target aborts the whole transaction. So schemas are checked beforehand, and a record that fails is set aside
  * alone.
  *
- * The claim also writes the kept records of unique and tracked jobs, and drops duplicates (`holds.ts`).
+ * The claim also writes the state records of unique and tracked jobs, and drops duplicates (`holds.ts`).
  */
 import { allFinished } from '../../foundation/base/index.ts'
 import type { Pacer } from '../../foundation/platform/index.ts'
@@ -34,7 +34,7 @@ interface RoundParts extends DeliveryContext, Pick<ScheduleOptions, 'logs'> {
   readonly replica: Partition
   readonly log: ScheduleLog
   readonly pending: PendingRecords
-  readonly kept: PendingRecords
+  readonly stateRecords: PendingRecords
   readonly producer: DeliveryProducer
   readonly pace: Pacer
   /** False once the topic is paused, or has another target. */
@@ -78,7 +78,7 @@ export class DeliveryRound {
     })
     // A client's open transaction may keep the tombstones from being read for long. These records are not late.
     for (const { due, job } of claimed) {
-      // A lookup must find such a job here until it can find its kept records.
+      // A lookup must find such a job here until it can find its state records.
       if (job === undefined) pending.remove(due)
       else pending.setAside(due, 'ended')
       if (pace.isSpent) await pace.nextTurn()
@@ -183,7 +183,7 @@ export class DeliveryRound {
     const claimed = planned.filter(({ due }) => this.#keepIfSettled(due))
     const records = claimed.map(({ successor }) => successor)
     for (const { due, job } of this.#withoutDuplicates(claimed)) {
-      if (job !== undefined) records.push(...job.kept)
+      if (job !== undefined) records.push(...job.stateRecords)
       if (this.#holds.get(due)?.replaces) records.push({ timestamp: nowMs, key: job!.id, value: null })
     }
     await log.append(inBatches(records, sizeOf, config.maxMessageBytes), producer)

@@ -13,7 +13,7 @@ import {
 } from '../../foundation/protocol/index.ts'
 import { sizeOf } from './batches.ts'
 import { deliveryKeyOf, headerText, scheduleHeaderNames, termsOf } from './due-time.ts'
-import { keptRecordsOf } from './holds.ts'
+import { stateRecordsOf } from './holds.ts'
 import type { DueRecord } from './pending-records.ts'
 import type { Target } from './target.ts'
 
@@ -25,8 +25,10 @@ export interface Delivery {
   readonly record: RecordInput
   /** For the schedule topic: a tombstone, or the next occurrence. */
   readonly successor: RecordInput
-  /** Set for a unique or tracked job, with the kept records that it gets unless it is a duplicate. */
-  readonly job: { readonly id: Buffer; readonly isUnique: boolean; readonly kept: readonly RecordInput[] } | undefined
+  /** Set for a unique or tracked job, with the state records that it gets unless it is a duplicate. */
+  readonly job:
+    | { readonly id: Buffer; readonly isUnique: boolean; readonly stateRecords: readonly RecordInput[] }
+    | undefined
 }
 
 export interface DeliveryContext {
@@ -56,8 +58,8 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
   const { writable, partitionCount } = target
   const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
   const id = jobIdOfKey(content.key!)
-  const job = terms && { id, isUnique: terms.unique !== undefined, kept: keptRecordsOf(id, terms, nowMs) }
-  if (job?.kept.some((kept) => !fits(kept, config))) {
+  const job = terms && { id, isUnique: terms.unique !== undefined, stateRecords: stateRecordsOf(id, terms, nowMs) }
+  if (job?.stateRecords.some((stateRecords) => !fits(stateRecords, config))) {
     return `The job's id is too long for max.message.bytes=${config.maxMessageBytes} of the schedule topic`
   }
   return { due, partition, record, successor, job }
@@ -96,7 +98,7 @@ function withJobTimes(headers: RecordContent['headers'], dueMs: number, nextMs: 
   return withHeaders(withoutHeaders(headers, [dueAt, nextAt]), [...time(dueAt, dueMs), ...time(nextAt, nextMs)])
 }
 
-/** The worker's kept records must expire together with the scheduler's, so it needs the time from which those count. */
+/** The worker's state records must expire together with the scheduler's, so it needs the time from which those count. */
 function withQueuedAt(headers: RecordContent['headers'], nowMs: number) {
   const key = jobHeaders.queuedAt
   return withHeaders(withoutHeaders(headers, [key]), [{ key, value: Buffer.from(`${Math.floor(nowMs)}`) }])
@@ -105,9 +107,9 @@ function withQueuedAt(headers: RecordContent['headers'], nowMs: number) {
 function successorOf({ key, value, headers }: RecordContent, nextMs: number | undefined, nowMs: number): RecordInput {
   const { at, after } = scheduleHeaders
   if (nextMs === undefined) return { timestamp: nowMs, key, value: null }
-  const kept = withoutHeaders(headers, [at, after])
+  const stateRecords = withoutHeaders(headers, [at, after])
   const dueAt = { key: at, value: Buffer.from(new Date(nextMs).toISOString()) }
-  return { timestamp: nowMs, key, value, headers: withHeaders(kept, [dueAt]) }
+  return { timestamp: nowMs, key, value, headers: withHeaders(stateRecords, [dueAt]) }
 }
 
 /** Several records must fit one batch. */

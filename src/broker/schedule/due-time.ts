@@ -4,11 +4,11 @@ import type { Repeats } from '../../foundation/cron/index.ts'
 import {
   type JobTerms,
   jobHeaders,
-  keptHeaders,
   parseJobTerms,
   scheduleHeaders,
   statedDueTime,
   statedExpiry,
+  stateHeaders,
 } from '../../foundation/jobs/index.ts'
 import { clockToleranceMs } from '../../foundation/platform/index.ts'
 import { firstHeader, isRepeatedHeader, type KafkaRecord, type RecordHeaders } from '../../foundation/protocol/index.ts'
@@ -45,11 +45,11 @@ export function dueTimeOf({ headers, timestamp }: KafkaRecord, repeats: Repeats)
   return invalid(`${repeat}=${shortened(expression!)}: this time never comes; expected one in the future`)
 }
 
-/** The time until which a record is kept, or the reason why that is invalid. Undefined unless it is a kept record. */
+/** The time until which a record is kept, or the reason why that is invalid. Undefined unless it is a state record. */
 export function expiryOf({ headers, timestamp }: KafkaRecord): ParsedTime | undefined {
   const stated = statedExpiry((name) => headerText(headers, name), timestamp)
   if (stated === undefined) return undefined
-  const { duration, until } = keptHeaders
+  const { duration, until } = stateHeaders
   const hasBoth = stated.name === until && firstHeader(headers, duration) !== undefined
   if (hasBoth || isRepeatedHeader(headers, stated.name)) return invalid(`Expected one header ${duration} or ${until}`)
   return named(stated.name, stated.text, stated.due)

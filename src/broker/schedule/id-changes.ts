@@ -15,14 +15,14 @@ import {
   countingJob,
   type IdChange,
   type JobTerms,
-  type KeptKind,
   type NamedJob,
   type QueuedJob,
+  type StateKind,
   scheduleHeaders,
 } from '../../foundation/jobs/index.ts'
 import { type RecordContent, type RecordInput, withHeaders, withoutHeaders } from '../../foundation/protocol/index.ts'
 import { withdrawal } from './cancellations.ts'
-import { keptRecordOf, keptRecordsOf, keyOf } from './holds.ts'
+import { keyOf, stateRecordOf, stateRecordsOf } from './holds.ts'
 
 type ChangeOf<Kind> = Extract<IdChange, { kind: Kind }>
 
@@ -203,7 +203,7 @@ class Step {
       records.queued = { ...revived, untilMs: this.#nowMs + track.forMs }
       states.set(token, noState)
     }
-    this.written.push(...keptRecordsOf(id, terms, this.#nowMs))
+    this.written.push(...stateRecordsOf(id, terms, this.#nowMs))
     return 'changed'
   }
 
@@ -221,8 +221,8 @@ class Step {
     this.#records.hold = undefined
   }
 
-  #keep(kind: KeptKind, subject: string | Buffer, value: object, untilMs: number): void {
-    this.written.push(keptRecordOf(keyOf(kind, subject), value, untilMs, this.#nowMs))
+  #keep(kind: StateKind, subject: string | Buffer, value: object, untilMs: number): void {
+    this.written.push(stateRecordOf(keyOf(kind, subject), value, untilMs, this.#nowMs))
   }
 
   #write(key: Buffer, value: Buffer | null, headers: RecordInput['headers'] = []): void {

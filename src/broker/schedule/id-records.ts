@@ -1,11 +1,11 @@
 /** Reads all records of some ids from the settled part of the log, for `id-changes.ts`. */
 import type { Offset } from '../../foundation/base/index.ts'
-import { immediateKey, parseKeptValue, parseQueuedJob } from '../../foundation/jobs/index.ts'
+import { immediateKey, parseQueuedJob, parseStateValue } from '../../foundation/jobs/index.ts'
 import { CorruptBatchError, type RecordContent } from '../../foundation/protocol/index.ts'
 import { termsOf } from './due-time.ts'
 import { holdIn, keyOf } from './holds.ts'
 import type { IdRecords } from './id-changes.ts'
-import { findKept, type LookupParts, pendingStateOf } from './lookups.ts'
+import { findStateRecord, type LookupParts, pendingStateOf } from './lookups.ts'
 import type { IndexedRecord } from './pending-records.ts'
 import type { Contents } from './schedule-log.ts'
 
@@ -22,11 +22,11 @@ const stateKinds = ['run', 'done', 'failed', 'cancel'] as const
 export function locateId(id: Buffer, tokens: readonly string[], parts: LookupParts): LocatedId {
   const keys = [id, immediateKey(id), keyOf('job', id), keyOf('hold', id)]
   const pending = keys.slice(0, 2).flatMap((key) => parts.pending.find(key) ?? [])
-  const [queued, hold] = [findKept(keys[2]!, parts), parts.kept.find(keys[3]!)]
+  const [queued, hold] = [findStateRecord(keys[2]!, parts), parts.stateRecords.find(keys[3]!)]
   const states = tokens.map((token) => {
     const own = stateKinds.map((kind) => keyOf(kind, token))
     keys.push(...own)
-    const [run, done, failed, cancel] = own.map((key) => findKept(key, parts))
+    const [run, done, failed, cancel] = own.map((key) => findStateRecord(key, parts))
     return { token, run, isDone: done !== undefined, isCancelled: cancel !== undefined, failedOffset: failed?.offset }
   })
   const wanted = [...pending, queued, hold, ...states.map(({ run }) => run)].filter((each) => each !== undefined)
@@ -51,7 +51,7 @@ export function locateId(id: Buffer, tokens: readonly string[], parts: LookupPar
       hold: holder && { ...holder, offset: hold!.offset, untilMs: hold!.dueMs },
       states: new Map(
         states.map(({ token, run, ...ends }) => {
-          const isRunning = run !== undefined && parseKeptValue(`${contentOf(run)?.value}`).state === 'running'
+          const isRunning = run !== undefined && parseStateValue(`${contentOf(run)?.value}`).state === 'running'
           return [token, { ...ends, isRunning }]
         }),
       ),

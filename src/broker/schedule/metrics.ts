@@ -12,7 +12,7 @@ export interface SchedulerStatus {
   readonly delivered: number
   /** Duplicates of unique jobs, since the same time. */
   readonly dropped: number
-  readonly kept: number
+  readonly stateRecordCount: number
   /** The share of `schedule.max.kept` or of `schedule.max.pending` that is used, whichever is higher. */
   readonly usedRatio: number
   /** 1 while no record can be delivered, for a reason other than a pause. */
@@ -26,7 +26,7 @@ const names: Readonly<Record<keyof SchedulerStatus, string>> = {
   latenessMs: 'schedule-lateness-ms',
   delivered: 'schedule-delivered',
   dropped: 'schedule-dropped',
-  kept: 'schedule-kept',
+  stateRecordCount: 'schedule-kept',
   usedRatio: 'schedule-used-ratio',
   blocked: 'schedule-blocked',
   paused: 'schedule-paused',

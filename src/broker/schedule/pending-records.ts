@@ -23,7 +23,7 @@ export interface DueRecord {
 const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid', 'ended'] as const
 export type AsideReason = (typeof reasons)[number]
 
-/** `job` is a pending job with terms, or the kept record `job:ID`. `state` is any other record of the queue's own but a hold. */
+/** `job` is a pending job with terms, or the state record `job:ID`. `state` is any other record of the queue's own but a hold. */
 const roles = ['other', 'job', 'hold', 'state', 'repeated'] as const
 export type RecordRole = (typeof roles)[number]
 
@@ -40,7 +40,7 @@ export const pendingRecordBytes = 90
  * The pending records of one partition: by id, and in a queue by due time and offset. A record is a slot in typed arrays,
  * which the garbage collector need not visit. They begin with different lengths, so that they grow in different turns.
  *
- * A second instance has the partition's kept records. Their due time is their expiry.
+ * A second instance has the partition's state records. Their due time is their expiry.
  */
 export class PendingRecords {
   readonly #ids = new IdTable()

@@ -6,17 +6,17 @@ import type { Refused } from '../../storage/log/index.ts'
 import { bareRecordOf, targetFaultOf } from './delivery.ts'
 import { dueTimeOf, expiryOf, headerText, termsOf } from './due-time.ts'
 import { idOf } from './id-table.ts'
-import { roleOfKept } from './job-room.ts'
+import { roleOfStateRecord } from './job-room.ts'
 import { pendingRecordBytes } from './pending-records.ts'
 import type { Target } from './target.ts'
 
-/** The pending ids and the kept records of a partition, for its `schedule.max.pending` and `schedule.max.kept`. */
+/** The pending ids and the state records of a partition, for its `schedule.max.pending` and `schedule.max.kept`. */
 export interface Capacity {
   readonly maxPending: number
   /** The number of ids that may be added. */
   readonly room: number
-  readonly maxKept: number
-  readonly keptCount: number
+  readonly maxStateRecords: number
+  readonly stateRecordCount: number
   /** See `stateRoomOf`. */
   readonly stateRoom: number
   has(key: Buffer): boolean
@@ -32,8 +32,8 @@ interface CheckOptions {
   readonly owedCount: number
   /** Without one, the memory budget is not asked. */
   readonly client: HeapClient | undefined
-  /** The reason why the topic can have no kept records, and no unique or tracked jobs, if there is one. */
-  readonly keptFault: () => string | undefined
+  /** The reason why the topic can have no state records, and no unique or tracked jobs, if there is one. */
+  readonly stateRecordFault: () => string | undefined
   readonly target: () => Pick<Target, 'topic' | 'config'>
 }
 
@@ -43,9 +43,9 @@ interface Additions {
   readonly keys: Buffer[]
   /** The records beyond `keys` whose ids are not pending. An id that repeats among them counts each time. */
   furtherCount: number
-  hasKept: boolean
-  /** Kept records whose keys the partition does not have. */
-  newKeptCount: number
+  hasStateRecords: boolean
+  /** State records whose keys the partition does not have. */
+  newStateRecordCount: number
   /** Those of them that are states of jobs. */
   newStateCount: number
   /** One of those is not the queue's own. */
@@ -68,8 +68,8 @@ export async function refusalOfRecords(
   const added: Additions = {
     keys: [],
     furtherCount: 0,
-    hasKept: false,
-    newKeptCount: 0,
+    hasStateRecords: false,
+    newStateRecordCount: 0,
     newStateCount: 0,
     hasNewForeign: false,
     hasTerms: false,
@@ -88,19 +88,19 @@ export async function refusalOfRecords(
     const message = time.ok ? (hasTerms ? termsFaultOf(record, options) : repeatFaultOf(record)) : time.error
     if (message !== undefined && recordErrors.push({ batchIndex, message }) === maxRecordErrors) break
     added.hasTerms ||= hasTerms
-    added.hasKept ||= expiry !== undefined
+    added.hasStateRecords ||= expiry !== undefined
     if (expiry !== undefined) {
       if (capacity.keeps(key)) continue
-      added.newKeptCount++
-      if (roleOfKept(key) === 'state') added.newStateCount++
+      added.newStateRecordCount++
+      if (roleOfStateRecord(key) === 'state') added.newStateCount++
       added.hasNewForeign ||= key[0] !== ownKeyByte
     } else if (added.keys.length < maxComparedKeys) added.keys.push(key)
     else if (!capacity.has(key)) added.furtherCount++
   }
   const [first] = recordErrors
   if (first !== undefined) return { ok: false, reason: 'invalid-record', message: first.message, recordErrors }
-  const keptFault = added.hasKept || added.hasTerms ? options.keptFault() : undefined
-  const message = keptFault ?? lackOfKeptRoom(added, capacity) ?? lackOfRoom(added, options)
+  const stateRecordFault = added.hasStateRecords || added.hasTerms ? options.stateRecordFault() : undefined
+  const message = stateRecordFault ?? lackOfStateRoom(added, capacity) ?? lackOfRoom(added, options)
   return message === undefined ? undefined : { ok: false, reason: 'policy-violation', message }
 }
 
@@ -124,29 +124,29 @@ function termsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | u
  * A job that was accepted must be able to finish, and adds up to five records after its admission. So the count limits only
  * new jobs, and the records of other producers.
  */
-function lackOfKeptRoom(added: Additions, { keptCount, maxKept }: Capacity): string | undefined {
-  const full = `it has ${keptCount} kept records, and schedule.max.kept=${maxKept}`
-  if (added.hasTerms && keptCount >= maxKept) {
+function lackOfStateRoom(added: Additions, { stateRecordCount, maxStateRecords }: Capacity): string | undefined {
+  const full = `it has ${stateRecordCount} state records, and schedule.max.kept=${maxStateRecords}`
+  if (added.hasTerms && stateRecordCount >= maxStateRecords) {
     return `The topic has no room for unique or tracked jobs: ${full}. Raise it, or keep ids and states for a shorter time with the option for`
   }
-  if (!added.hasNewForeign || keptCount + added.newKeptCount <= 2 * maxKept) return undefined
-  return `The topic has no room for kept records: ${full}, of which it may have twice as many. Raise it, or keep them for a shorter time`
+  if (!added.hasNewForeign || stateRecordCount + added.newStateRecordCount <= 2 * maxStateRecords) return undefined
+  return `The topic has no room for state records: ${full}, of which it may have twice as many. Raise it, or keep them for a shorter time`
 }
 
 function lackOfRoom(
   { keys, furtherCount, newStateCount, ...added }: Additions,
   { capacity, heap, client, owedCount }: CheckOptions,
 ): string | undefined {
-  const newKeptCount = added.newKeptCount - Math.min(newStateCount, capacity.stateRoom)
+  const newStateRecordCount = added.newStateRecordCount - Math.min(newStateCount, capacity.stateRoom)
   const owedBytes = owedCount * pendingRecordBytes
   // Telling new ids from pending ones costs a look-up for each, so that waits until memory gets short.
   const count = keys.length + furtherCount
   const spareBytes = heap.freeOutsideBytes - owedBytes - heap.limitBytes / 4
-  if (count <= capacity.room && (count + newKeptCount) * pendingRecordBytes <= spareBytes) return undefined
+  if (count <= capacity.room && (count + newStateRecordCount) * pendingRecordBytes <= spareBytes) return undefined
   const newCount = new Set(keys.filter((key) => !capacity.has(key)).map(idOf)).size + furtherCount
   if (newCount > capacity.room)
     return `The partition has no room for new ids: schedule.max.pending=${capacity.maxPending}. Pending ids can be replaced or cancelled`
-  const newBytes = (newCount + newKeptCount) * pendingRecordBytes
+  const newBytes = (newCount + newStateRecordCount) * pendingRecordBytes
   if (newBytes === 0 || client === undefined) return undefined
   // The budget remembers what each client has asked for, so the owed bytes are named only when they decide.
   const isShort = newBytes + owedBytes > heap.freeOutsideBytes

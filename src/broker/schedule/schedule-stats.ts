@@ -13,7 +13,7 @@ export async function scheduleStats(
   pending: PendingRecords,
   maxListed: number,
   nowMs: number,
-): Promise<Omit<JobStats, 'kept' | 'dropped' | 'lastCancelMs' | 'isClearing'>> {
+): Promise<Omit<JobStats, 'stateRecordCount' | 'dropped' | 'lastCancelMs' | 'isClearing'>> {
   const counts = {
     waiting: 0,
     running: 0,

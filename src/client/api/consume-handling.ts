@@ -21,7 +21,7 @@ import {
 import { fitsItsTopic } from './consume-dead-letters.ts'
 import type { AnyConsumeOptions } from './consume-options.ts'
 import type { ExactlyOnceContext } from './consume-types.ts'
-import { keptRecordOf } from './new-record.ts'
+import { copiedRecordOf } from './new-record.ts'
 import type { NewRecord } from './record-types.ts'
 import type { Sending } from './sending.ts'
 import type { ClientOptions } from './types.ts'
@@ -196,7 +196,7 @@ class Context implements ExactlyOnceContext {
   }
 
   #outputOf(topic: string, given: NewRecord): Output | Promise<Output> {
-    const kept = keptRecordOf(topic, given, this.#serialize)
+    const kept = copiedRecordOf(topic, given, this.#serialize)
     return isThenable(kept) ? kept.then((record) => ({ topic, record })) : { topic, record: kept }
   }
 

@@ -41,7 +41,7 @@ export function outgoingOf(
 }
 
 /** `outgoingOf` for a record that is sent later. The application may change its bytes meanwhile. */
-export function keptRecordOf(
+export function copiedRecordOf(
   topic: string,
   record: NewRecord,
   serialize: Serialize,

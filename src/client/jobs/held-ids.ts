@@ -79,7 +79,7 @@ async function check(cluster: Cluster, cuts: readonly Cut[], action: string, for
 async function findUnfinished(cluster: Cluster, topic: string, cuts: readonly Cut[], onlyGroup: string | undefined) {
   if ((await scheduleSettingsOf(cluster, topic)) === undefined) return undefined
   const [response] = await askLeaders(cluster, topic, [{ topic: topic + scheduleSuffix, partition: 0 }], 0)
-  if (!response?.jobs?.kept) return undefined
+  if (!response?.jobs?.stateRecordCount) return undefined
   const ranges = (await rangesOf(cluster, topic)).flatMap((range) => {
     const cut = cuts.find(({ partition = range.partition }) => partition === range.partition)
     const endOffset = Math.min(range.endOffset, cut?.beforeOffset ?? 0)

@@ -31,8 +31,8 @@ import { type FailedJob, withLetters } from './failed-jobs.ts'
 import type { FailedJobRef } from './failed-list.ts'
 import { unlistJobs } from './job-claims.ts'
 import { releaseJob, reviveJob, termsJobOf, undoRevival } from './job-revival.ts'
-import { KeptRecords } from './kept-records.ts'
 import { headerOf, recordsAt } from './queue-records.ts'
+import { StateRecords } from './state-records.ts'
 
 /**
  * When a dead letter's copy must equal the job's record. 'if-present' trusts the copy if the record is deleted or may not
@@ -68,7 +68,7 @@ export async function retryJobs(
         errors.set(job, error)
       }
     }
-    const records = new KeptRecords(cluster, topic, { creates: false })
+    const records = new StateRecords(cluster, topic, { creates: false })
     const termsOf = (content: FetchedRecord) => (isQueue ? termsJobOf(content, topic, runner) : undefined)
     // All are revived before the first is sent, so that they keep their order.
     const revivals = await Promise.all(
@@ -150,7 +150,7 @@ export async function discardJobs(
       ({ name, errorCode }) => name === topic + scheduleSuffix && errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     )
   const stores = new Map(
-    topics.filter(hasSchedule).map((topic) => [topic, new KeptRecords(cluster, topic, { creates: false })]),
+    topics.filter(hasSchedule).map((topic) => [topic, new StateRecords(cluster, topic, { creates: false })]),
   )
   const release = async ({ letter, topic }: FailedJob) => {
     const job = termsJobOf(letter, topic, groupId)

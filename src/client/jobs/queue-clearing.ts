@@ -38,10 +38,10 @@ import {
 import { deletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
 import { releaseJob, releaseToken, termsJobOf } from './job-revival.ts'
-import { KeptRecords } from './kept-records.ts'
 import { callLeader, LeaderChanges, requireClearing } from './leader-changes.ts'
 import { headerOf, rangesOf, readRanges } from './queue-records.ts'
 import { type QueueStats, scheduleSettingsOf } from './queues.ts'
+import { StateRecords } from './state-records.ts'
 
 export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
 export type ClearedState = (typeof clearedStates)[number]
@@ -185,7 +185,7 @@ class Clearing {
   readonly #cluster: Cluster
   readonly #queue: ClearedQueue
   readonly #isWaiting: boolean
-  readonly #records: KeptRecords
+  readonly #records: StateRecords
   #count = 0
   /** The scheduler's time at the call. */
   #calledAtMs = Number.NEGATIVE_INFINITY
@@ -194,7 +194,7 @@ class Clearing {
     this.#cluster = cluster
     this.#queue = queue
     this.#isWaiting = state === 'waiting'
-    this.#records = new KeptRecords(cluster, queue.topic, { creates: false })
+    this.#records = new StateRecords(cluster, queue.topic, { creates: false })
   }
 
   async run(): Promise<number> {

@@ -14,8 +14,8 @@ const defaultLimit = 2_000_000
 const limits = [
   {
     key: 'schedule.max.kept',
-    field: 'kept',
-    noun: 'kept records',
+    field: 'stateRecordCount',
+    noun: 'state records',
     jobs: 'unique and tracked jobs',
     other: ', or shorten the option for',
   },

@@ -1,10 +1,10 @@
 /** Counts and lists the jobs that a group has in its topic. A count is exact, or is marked as an upper bound, or is null. */
 import { chunksOf, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
-import { keptName, lookupLimits, parseKeptValue } from '../../foundation/jobs/index.ts'
+import { lookupLimits, parseStateValue, stateName } from '../../foundation/jobs/index.ts'
 import type { JobStats } from '../../foundation/protocol/index.ts'
 import { type Cluster, earliest, latest, listOffsets } from '../engine/index.ts'
 import type { LeaderResponse } from './job-stats.ts'
-import type { KeptRecords } from './kept-records.ts'
+import type { StateRecords } from './state-records.ts'
 
 /** The unfinished offsets of a partition, for want of stats. Null if they are unknown. */
 export interface PartitionLag extends TopicPartition {
@@ -60,7 +60,7 @@ export function countsOf(partitions: readonly PartitionLag[], responses: readonl
  * Takes the cancelled jobs out of the stats, since a group has those until a worker has passed over them. It also gives each
  * listed retry its error. `lastCancelMs` is -1 if no job was cancelled: a job that reached the queue after it needs no look.
  */
-export async function withStates(records: KeptRecords, responses: readonly LeaderResponse[], lastCancelMs: number) {
+export async function withStates(records: StateRecords, responses: readonly LeaderResponse[], lastCancelMs: number) {
   const maybeCancelled = ({ state, timestamp }: JobStats['listed'][number]) =>
     lastCancelMs >= 0 && (state === 'scheduled' || (state === 'waiting' && timestamp <= lastCancelMs))
   const names = responses
@@ -70,17 +70,18 @@ export async function withStates(records: KeptRecords, responses: readonly Leade
         ...(maybeCancelled(job) ? ['cancel' as const] : []),
         ...(job.state === 'scheduled' ? ['run' as const] : []),
       ]
-      return job.token === null ? [] : kinds.map((kind) => keptName(kind, job.token!))
+      return job.token === null ? [] : kinds.map((kind) => stateName(kind, job.token!))
     })
   const found = await Promise.all(
     chunksOf(names, lookupLimits.namesPerLookup).map((some) => records.lookUp(null, some)),
   )
-  const kept = new Map(found.flatMap((each) => [...each.kept]))
+  const stateRecords = new Map(found.flatMap((each) => [...each.stateRecords]))
   return responses.map(({ jobs, ...response }): LeaderResponse => {
     if (jobs === null) return { ...response, jobs }
-    const errorOf = (token: string | null) => parseKeptValue(kept.get(keptName('run', token ?? ''))?.text ?? '{}').error
+    const errorOf = (token: string | null) =>
+      parseStateValue(stateRecords.get(stateName('run', token ?? ''))?.text ?? '{}').error
     const listed = jobs.listed
-      .filter((job) => !(maybeCancelled(job) && kept.has(keptName('cancel', job.token ?? ''))))
+      .filter((job) => !(maybeCancelled(job) && stateRecords.has(stateName('cancel', job.token ?? ''))))
       .map((job) => ({ ...job, error: errorOf(job.token) }))
     const counts = { waiting: jobs.waiting, scheduled: jobs.scheduled }
     const mayHaveCancelled = (['waiting', 'scheduled'] as const).filter((state) => {

@@ -28,7 +28,7 @@
  *   group-progress.ts      the lag in the worker's `status`
  *   job.ts                 a delivery as the handler sees it
  *   outcomes.ts            decides a job's next state; backoff.ts has the waits
- *   kept-states.ts         frees the ids of unique jobs, and stores the states of tracked ones
+ *   job-states.ts          frees the ids of unique jobs, and stores the states of tracked ones
  *   progress-writer.ts     `job.progress`
  *   intake.ts              limits the fetches: `rate` and `slowdown`
  *   quarantine.ts          runs a job alone if it may be killing its process

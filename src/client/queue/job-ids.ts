@@ -15,7 +15,7 @@ import {
   forgetId,
   hasJobIds,
   JobIdsOffError,
-  KeptRecords,
+  StateRecords,
   type TrackedJob,
 } from '../jobs/index.ts'
 import { QueueError } from './errors.ts'
@@ -29,7 +29,7 @@ const maxPollMs = 500
 export class JobIds {
   readonly #cluster: Cluster
   readonly #topic: string
-  readonly #records: KeptRecords
+  readonly #records: StateRecords
   /** Each ends one `wait` with an error. */
   readonly #waits = new Set<(error: unknown) => void>()
   #preparing: Promise<void> | undefined
@@ -38,7 +38,7 @@ export class JobIds {
   constructor(cluster: Cluster, topic: string) {
     this.#cluster = cluster
     this.#topic = topic
-    this.#records = new KeptRecords(cluster, topic, { creates: true })
+    this.#records = new StateRecords(cluster, topic, { creates: true })
   }
 
   /** Rejects unless the cluster honours the terms of a job. Undefined once it has shown that. */
@@ -107,7 +107,7 @@ export class JobIds {
     const name = await cluster.retrying(() => ensureScheduleTopic(cluster, this.#topic))
     const fault = severalPartitionsFault(name, (await cluster.topic(name)).partitions.length)
     if (fault !== undefined) throw new QueueError('CONFIG_INVALID', fault)
-    // An older leader would take the job, and ignore its terms. It refuses a kept record.
+    // An older leader would take the job, and ignore its terms. It refuses a state record.
     if (!isRaised) await this.#records.probe()
     this.#isPrepared = true
   }

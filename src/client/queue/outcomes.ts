@@ -8,7 +8,7 @@ import { QueueError, queueErrorOf } from './errors.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { Intake } from './intake.ts'
 import { type JobEnd, jobName } from './job.ts'
-import type { KeptState } from './kept-states.ts'
+import type { DeliveryState } from './job-states.ts'
 import type { Job, RetryOptions } from './types.ts'
 
 interface OutcomeParts {
@@ -37,16 +37,16 @@ export class Outcomes {
   }
 
   /** `kept` is set for a unique or tracked job. */
-  async settle(delivery: Delivery, job: Job, end: JobEnd, kept?: KeptState): Promise<void> {
+  async settle(delivery: Delivery, job: Job, end: JobEnd, state?: DeliveryState): Promise<void> {
     const { intake, options, platform, report } = this.#parts
-    if (kept?.isCancelled) return await kept.endCancelled()
+    if (state?.isCancelled) return await state.endCancelled()
     if (end.outcome !== 'release') {
       // A rejection shows a working handler too.
       intake.onSuccess()
-      if (end.outcome === 'reject') return await this.#fail(delivery, job, end.failure, 'reject', kept)
+      if (end.outcome === 'reject') return await this.#fail(delivery, job, end.failure, 'reject', state)
       // A handler that was paused beyond its lock may succeed after another has failed.
       if (mayHaveLetter(delivery) || delivery.hasExpired(platform.clock.monotonic())) await this.#withdrawLetter(job)
-      if (kept === undefined || (await kept.storeDone(end.result))) delivery.settle('done')
+      if (state === undefined || (await state.storeDone(end.result))) delivery.settle('done')
       return
     }
     const retry = retryOptionsOf(job, options, (problem) =>
@@ -59,12 +59,12 @@ export class Outcomes {
       return await this.#retryLocked(delivery, job, end.failure, retry, Math.max(waitMs, outageWaitMs ?? 0))
     const usesAttempt = end.waitMs === undefined && outageWaitMs === undefined
     if (usesAttempt && job.attempt >= (retry.attempts ?? facts.deliveryLimit)) {
-      return await this.#fail(delivery, job, end.failure, 'exhausted', kept)
+      return await this.#fail(delivery, job, end.failure, 'exhausted', state)
     }
-    if (kept?.isTracked || mayHaveLetter(delivery)) {
+    if (state?.isTracked || mayHaveLetter(delivery)) {
       if (!(await this.#holdsLock(delivery))) return delivery.settle('release')
       if (mayHaveLetter(delivery)) await this.#withdrawLetter(job)
-      await kept?.storeRetry(end.waitMs === undefined ? end.failure : undefined)
+      await state?.storeRetry(end.waitMs === undefined ? end.failure : undefined)
     }
     delivery.settle(usesAttempt ? 'retry' : 'postpone', Math.max(waitMs, outageWaitMs ?? 0))
   }
@@ -137,14 +137,14 @@ export class Outcomes {
     job: Job,
     failure: Failure,
     otherwise: 'reject' | 'exhausted',
-    kept?: KeptState,
+    state?: DeliveryState,
   ): Promise<void> {
-    const storesFailure = kept !== undefined || this.deadLetters !== undefined
+    const storesFailure = state !== undefined || this.deadLetters !== undefined
     if (storesFailure && !(await this.#holdsLock(delivery))) return delivery.settle('release')
-    if (kept !== undefined && !(await kept.storeFailed(failure))) return
+    if (state !== undefined && !(await state.storeFailed(failure))) return
     if (this.deadLetters === undefined) return delivery.settle(otherwise)
     // That write may have waited through an outage.
-    if (kept !== undefined && !(await this.#holdsLock(delivery))) return delivery.settle('release')
+    if (state !== undefined && !(await this.#holdsLock(delivery))) return delivery.settle('release')
     try {
       const isWhole = await this.deadLetters.write(job, failure)
       delivery.settle('failed')

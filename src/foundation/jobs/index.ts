@@ -15,17 +15,17 @@ export {
   immediateKey,
   type JobTerms,
   jobIdOfKey,
-  type KeptKind,
-  keptKey,
-  keptName,
   lookupLimits,
   maxJobIdBytes,
   ownKeyByte,
   parseJobTerms,
-  parseKeptValue,
   parseQueuedJob,
+  parseStateValue,
   type QueuedJob,
+  type StateKind,
   severalPartitionsFault,
+  stateKey,
+  stateName,
 } from './job-terms.ts'
 export { type Change, type IdChange, type NamedJob, parseChange } from './parse-change.ts'
 export { isForOtherGroup, parseRetryMark, type RetryMark, retryMarkLastByte } from './retry-mark.ts'
@@ -35,13 +35,13 @@ export {
   groupLimitKeys,
   jobHeaders,
   jobListLimits,
-  keptHeaders,
   minGroupRate,
   parseTime,
   scheduleHeaders,
   scheduleSuffix,
   statedDueTime,
   statedExpiry,
+  stateHeaders,
 } from './schedule-format.ts'
 export { isUpdateOf, withUpdates } from './share-state.ts'
 export {

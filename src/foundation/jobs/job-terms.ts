@@ -2,9 +2,9 @@
  * The format of jobs that are addressed by their id, shared by the broker, the queue and the command.
  *
  * Such a job has its terms in a header, and goes through the schedule topic. Everything that is known about it later is in
- * kept records of that topic. One id may be used for many jobs, so each job also has a token of its own.
+ * state records of that topic. One id may be used for many jobs, so each job also has a token of its own.
  *
- * | Kept record    | Writer     | Says                                                                     |
+ * | State record    | Writer     | Says                                                                     |
  * |----------------|------------|--------------------------------------------------------------------------|
  * | `hold:ID`      | the leader | this unique job holds the id                                             |
  * | `free:TOKEN`   | a worker   | the job has given up its hold                                            |
@@ -44,7 +44,7 @@ export interface QueuedJob {
   readonly earlier?: { readonly token: string; readonly untilMs: number } | undefined
 }
 
-export type KeptKind = 'hold' | 'free' | 'job' | 'withdrawn' | 'run' | 'done' | 'failed' | 'cancel'
+export type StateKind = 'hold' | 'free' | 'job' | 'withdrawn' | 'run' | 'done' | 'failed' | 'cancel'
 
 /** The longest id of a unique or tracked job, in UTF-8. */
 export const maxJobIdBytes = 2000
@@ -56,7 +56,7 @@ export const ownKeyByte = 0xff
 
 /** Undefined unless `text` has valid terms. */
 export function parseJobTerms(text: string): JobTerms | undefined {
-  const { topic, token, unique, track } = parseKeptValue(text)
+  const { topic, token, unique, track } = parseStateValue(text)
   const hasDuration = (part: unknown): part is Record<string, unknown> =>
     isObject(part) && Number.isInteger(part.forMs) && Number(part.forMs) > 0 && Number(part.forMs) <= maxDelayMs
   const isValid =
@@ -70,7 +70,7 @@ export function parseJobTerms(text: string): JobTerms | undefined {
 
 /** Undefined for a value that the scheduler has not written. */
 export function parseQueuedJob(text: string): QueuedJob | undefined {
-  const { token, queuedAtMs, group, earlier } = parseKeptValue(text)
+  const { token, queuedAtMs, group, earlier } = parseStateValue(text)
   if (!isToken(token) || typeof queuedAtMs !== 'number') return undefined
   const job = { token, queuedAtMs, group: typeof group === 'string' ? group : undefined }
   const isNamed = isObject(earlier) && isToken(earlier.token) && typeof earlier.untilMs === 'number'
@@ -78,7 +78,7 @@ export function parseQueuedJob(text: string): QueuedJob | undefined {
 }
 
 /** The fields of a JSON object. Any producer can write to a schedule topic, so other text is no fault, and has no fields. */
-export function parseKeptValue(text: string): Readonly<Record<string, unknown>> {
+export function parseStateValue(text: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
     return isObject(value) ? value : {}
@@ -90,15 +90,15 @@ export function parseKeptValue(text: string): Readonly<Record<string, unknown>> 
 /** The records about one job have different keys, and only one partition keeps them in order. */
 export function severalPartitionsFault(scheduleTopic: string, partitionCount: number): string | undefined {
   if (partitionCount <= 1) return undefined
-  return `Unique and tracked jobs and kept records need a schedule topic with one partition, and ${scheduleTopic} has ${partitionCount}. Use another queue, or delete ${scheduleTopic} once it has no pending jobs`
+  return `Unique and tracked jobs and state records need a schedule topic with one partition, and ${scheduleTopic} has ${partitionCount}. Use another queue, or delete ${scheduleTopic} once it has no pending jobs`
 }
 
 /** `subject` is an id or a token. */
-export function keptName(kind: KeptKind, subject: string): string {
+export function stateName(kind: StateKind, subject: string): string {
   return `${kind}:${subject}`
 }
 
-export function keptKey(name: string): Buffer {
+export function stateKey(name: string): Buffer {
   const key = Buffer.from(` ${name}`)
   key[0] = ownKeyByte
   return key
@@ -109,7 +109,7 @@ export function keptKey(name: string): Buffer {
  * duplicate, both would be lost. So it waits beside that job, and replaces it only when it is delivered.
  */
 export function immediateKey(id: string | Buffer): Buffer {
-  return typeof id === 'string' ? keptKey(`now:${id}`) : Buffer.concat([immediatePrefix, id])
+  return typeof id === 'string' ? stateKey(`now:${id}`) : Buffer.concat([immediatePrefix, id])
 }
 
 const immediatePrefix: Buffer = immediateKey('')

@@ -2,7 +2,7 @@
  * A failed job is retried by adding it to its topic again, where every group would get it. So the new record has a mark that names
  * the group in which it failed, and Rookery's workers and consumers of other groups pass over it.
  */
-import { parseKeptValue } from './job-terms.ts'
+import { parseStateValue } from './job-terms.ts'
 import { jobHeaders } from './schedule-format.ts'
 
 /** The JSON in the header `jobHeaders.retry`. */
@@ -20,7 +20,7 @@ export const retryMarkLastByte = '}'.charCodeAt(0)
 /** Undefined unless `text` is the mark of a record in `topic`. */
 export function parseRetryMark(text: string | undefined, topic: string): RetryMark | undefined {
   if (text === undefined) return undefined
-  const { topic: named, group, origin } = parseKeptValue(text)
+  const { topic: named, group, origin } = parseStateValue(text)
   return named === topic && typeof group === 'string' && typeof origin === 'string'
     ? { topic, group, origin }
     : undefined

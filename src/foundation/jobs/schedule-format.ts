@@ -17,7 +17,7 @@ export const scheduleHeaders = {
 } as const
 
 /** With one of these and without a due time, a record is kept: it is never delivered, and is deleted when its time has passed. */
-export const keptHeaders = {
+export const stateHeaders = {
   /** The time from the append: see `parseDelay`. */
   duration: 'keep-for',
   /** See `parseTime`. */
@@ -73,11 +73,11 @@ export function statedDueTime(headerText: (name: string) => string | undefined, 
   return statedTime(headerText, scheduleHeaders.at, scheduleHeaders.after, appendTimeMs)
 }
 
-/** The time until which a record is kept, with the header that gives it. Undefined unless it is a kept record. */
+/** The time until which a record is kept, with the header that gives it. Undefined unless it is a state record. */
 export function statedExpiry(headerText: (name: string) => string | undefined, appendTimeMs: number) {
   const { at, after, repeat } = scheduleHeaders
   if ([at, after, repeat].some((name) => headerText(name) !== undefined)) return undefined
-  return statedTime(headerText, keptHeaders.until, keptHeaders.duration, appendTimeMs)
+  return statedTime(headerText, stateHeaders.until, stateHeaders.duration, appendTimeMs)
 }
 
 function statedTime(

@@ -111,7 +111,7 @@ export class LateRecords {
 }
 
 /** The late records that a former source keeps on the way back. */
-export class KeptRecords {
+export class RetainedRecords {
   count = 0
   readonly #isCompacted: boolean
   readonly #byContent = new Map<string, number[]>()

@@ -18,7 +18,7 @@ import {
   withTranslatedJobs,
 } from '../copy/index.ts'
 import { withDueTime } from './due-times.ts'
-import { KeptRecords } from './late-records.ts'
+import { RetainedRecords } from './late-records.ts'
 import { firstRecordIn, flush, flushBytes, type Range, recordsIn, writerOf } from './record-ranges.ts'
 
 /** The records of a partition since the promotion, in one of the clusters. */
@@ -31,7 +31,7 @@ export class PartitionReturn {
   readonly topicPartition: TopicPartition
   readonly positions: PartitionPositions
   /** The records that only the source has. */
-  readonly kept: KeptRecords
+  readonly kept: RetainedRecords
   records = 0
   differsFrom: Offset | null = null
   readonly #promotedOffset: Offset
@@ -43,7 +43,7 @@ export class PartitionReturn {
   constructor(topicPartition: TopicPartition, promotedOffset: Offset, target: Side, source: Side) {
     this.topicPartition = topicPartition
     this.positions = new PartitionPositions(promotedOffset)
-    this.kept = new KeptRecords(policiesOf(source.topic.effective).isCompacted)
+    this.kept = new RetainedRecords(policiesOf(source.topic.effective).isCompacted)
     this.#promotedOffset = promotedOffset
     this.#target = target
     this.#source = source

@@ -115,7 +115,7 @@ export async function jobStatsOf(state: SharePartition, parts: StatsParts): Prom
     isExact,
     endOffset,
     listed: Object.values(lists).flat(),
-    kept: 0,
+    stateRecordCount: 0,
     dropped: 0,
     due: 0,
     lastCancelMs: -1,

@@ -22,7 +22,7 @@ export const scheduleMetrics: Sections = {
     ),
     gauge(
       'rookery_schedule_kept_records',
-      'Kept records, such as the holds of unique jobs and the states of tracked ones. schedule.max.kept limits them.',
+      'State records, such as the holds of unique jobs and the states of tracked ones. schedule.max.kept limits them.',
       fromMetrics('schedule-kept', labels),
     ),
     gauge(

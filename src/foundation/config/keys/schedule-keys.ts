@@ -30,7 +30,7 @@ export const scheduleTopicKeys = {
     min: 1,
     max: 10_000_000,
     role: 'setting',
-    doc: 'A schedule topic with this many kept records rejects new unique and tracked jobs. The jobs that it has accepted can still finish. One takes about 90 bytes of memory on the leader',
+    doc: 'A schedule topic with this many state records rejects new unique and tracked jobs. The jobs that it has accepted can still finish. One takes about 90 bytes of memory on the leader',
   }),
 }
 

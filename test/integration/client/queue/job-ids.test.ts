@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { KeptRecords } from '../../../../src/client/jobs/index.ts'
+import { StateRecords } from '../../../../src/client/jobs/index.ts'
 import { connect } from '../../../../src/client.ts'
 import { type BrokerOptions, startBroker } from '../../../../src/index.ts'
 import { openQueue, type TrackedQueue, work } from '../../../../src/queue.ts'
@@ -326,7 +326,7 @@ describe('a tracked job', () => {
 
   test('is looked up at once after a write to a schedule topic that is gone', async () => {
     const { broker } = await setUp({ topics: ['jobs', scheduleTopic()] })
-    const records = new KeptRecords(await clientOf(broker), 'jobs', { creates: false })
+    const records = new StateRecords(await clientOf(broker), 'jobs', { creates: false })
     expect(await records.lookUp('a', [], 1000)).toMatchObject({ pending: [] })
   })
 
@@ -501,7 +501,7 @@ describe('an error names the cause and the remedy', () => {
     }
   })
 
-  test('for a full table of kept records, which still lets accepted and plain jobs finish', async () => {
+  test('for a full table of state records, which still lets accepted and plain jobs finish', async () => {
     const { broker, open, openPlain, work, queued } = await setUp({
       topics: ['jobs', scheduleTopic({ 'schedule.max.kept': 2 })],
     })
@@ -516,7 +516,7 @@ describe('an error names the cause and the remedy', () => {
       { status: 'fulfilled' },
     ])
     const foreign = broker.produce('jobs.scheduled', { key: 'k', value: '', headers: { 'keep-for': '1h' } })
-    await expect(foreign).rejects.toThrow('no room for kept records')
+    await expect(foreign).rejects.toThrow('no room for state records')
     await work()
     expect(await Promise.all(ids.map((id) => queue.wait(id, inTime)))).toEqual(ids)
     await broker.clock.advance(25 * hourMs)
@@ -562,7 +562,7 @@ describe('an error names the cause and the remedy', () => {
   })
 })
 
-test('keep-for is an ordinary header of a record with a due time, and a kept record is never delivered', async () => {
+test('keep-for is an ordinary header of a record with a due time, and a state record is never delivered', async () => {
   const { broker, metric } = await setUp({ topics: ['jobs', scheduleTopic()] })
   await broker.produce('jobs.scheduled', [
     { key: 'a', value: 'job', headers: { 'keep-for': 'ever', 'deliver-after': '1h' } },

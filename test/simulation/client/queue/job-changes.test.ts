@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { ChangeRequests } from '../../../../src/broker/schedule/change-requests.ts'
 import { alterConfigs, Transactor } from '../../../../src/client/engine/index.ts'
-import { askLeaders, changeJob, KeptRecords, keptRecord } from '../../../../src/client/jobs/index.ts'
+import { askLeaders, changeJob, StateRecords, stateRecord } from '../../../../src/client/jobs/index.ts'
 import { type JobChange, LeaderChanges } from '../../../../src/client/jobs/leader-changes.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
-import { keptKey } from '../../../../src/foundation/jobs/index.ts'
+import { stateKey } from '../../../../src/foundation/jobs/index.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { sleep } from '../../simulator/node/world.ts'
 import { hang, reject, setUpTracked, untilFinished } from './tracked-stage.ts'
@@ -65,7 +65,7 @@ describe('a request that arrives again', () => {
     await run(tracked.add(3, { ...forAnHour, delay: '1d' }))
     const before = await run(tracked.find('sync'))
     expect([sent.length, before.heldUntil]).toEqual([1, expect.any(Date)])
-    await run(new KeptRecords(cluster, 'jobs', { creates: false }).changes.ask(sent[0]!))
+    await run(new StateRecords(cluster, 'jobs', { creates: false }).changes.ask(sent[0]!))
     await simulation.runFor(500)
     expect(await run(tracked.find('sync'))).toEqual(before)
   })
@@ -92,7 +92,7 @@ test('a change waits for a transaction on its id, while the changes of other ids
   await run(tracked.addMany(['a', 'b'].map((id) => ({ id, value: id, delay: '1d' }))))
   const [a, b] = (await run(tracked.list('scheduled'))).jobs
   const transaction = new Transactor(cluster, {}).run(10_000, async (open) => {
-    await open.send('jobs.scheduled', { key: keptKey('hold:a'), value: null })
+    await open.send('jobs.scheduled', { key: stateKey('hold:a'), value: null })
     await sleep(platform.timers, 3000)
   })
   await simulation.runFor(1000)
@@ -110,7 +110,7 @@ test('a change is not answered before it is replicated', async () => {
   follower.pause()
   let isAnswered = false
   const change = { kind: 'cancel', jobs: [{ offset: 0 }] } as const
-  const asking = new KeptRecords(cluster, 'jobs', { creates: false }).changes.ask(change).finally(() => {
+  const asking = new StateRecords(cluster, 'jobs', { creates: false }).changes.ask(change).finally(() => {
     isAnswered = true
   })
   await simulation.runFor(200)
@@ -131,8 +131,8 @@ test('a change is refused as its records would be at produce, but a full topic c
 
 test('the record that 0.14 has stored for a cancelled delayed job is still read', async () => {
   const { run, cluster, tracked } = await setUpTracked()
-  const records = new KeptRecords(cluster, 'jobs', { creates: false })
-  await run(records.write([keptRecord('withdrawn:a', { after: null }, { forMs: 60_000 })]))
+  const records = new StateRecords(cluster, 'jobs', { creates: false })
+  await run(records.write([stateRecord('withdrawn:a', { after: null }, { forMs: 60_000 })]))
   expect([await run(tracked.get('a')), await run(tracked.cancel('a'))]).toEqual([
     { state: 'cancelled', attempt: 0 },
     'cancelled',
@@ -158,9 +158,9 @@ test('a worker that passes over a cancelled job shortens its cancellation, and u
   await start(() => undefined)
   await simulation.runFor(3000)
   expect(values()).toEqual([3])
-  const records = new KeptRecords(cluster, 'jobs', { creates: false })
-  const state = (await run(records.lookUp(null, [`job:${jobs[0]!.id}`]))).kept.values().next().value!
-  const { kept } = await run(records.lookUp(null, [`cancel:${JSON.parse(state.text).token}`]))
+  const records = new StateRecords(cluster, 'jobs', { creates: false })
+  const state = (await run(records.lookUp(null, [`job:${jobs[0]!.id}`]))).stateRecords.values().next().value!
+  const { stateRecords: kept } = await run(records.lookUp(null, [`cancel:${JSON.parse(state.text).token}`]))
   expect([...kept.values()]).toMatchObject([{ untilMs: state.untilMs }])
 })
 

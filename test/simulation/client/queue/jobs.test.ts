@@ -2,7 +2,7 @@ import { describe, test } from 'vitest'
 import { FailedList } from '../../../../src/client/jobs/failed-list.ts'
 import { DeadLetterWriter } from '../../../../src/client/queue/dead-letter-writer.ts'
 import { GroupStart } from '../../../../src/client/queue/group-start.ts'
-import { KeptState } from '../../../../src/client/queue/kept-states.ts'
+import { DeliveryState } from '../../../../src/client/queue/job-states.ts'
 import { scaled } from '../../../support/scale.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { expectCaught, expectSeedsPass, type PlantedBug, timeout } from '../../simulator/series.ts'
@@ -18,7 +18,7 @@ const bugs: Readonly<Record<string, PlantedBug>> = {
     property: 'every job ends',
   },
   'a job that fails by crashes stores no end': {
-    install: () => replacing(KeptState, 'hasStoredEnd', () => false),
+    install: () => replacing(DeliveryState, 'hasStoredEnd', () => false),
     property: 'a wait tells the end',
   },
   'a retry takes every job for one that has left the list': {

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/client/engine/index.ts'
 import { DeadLetterWriter } from '../../../../src/client/queue/dead-letter-writer.ts'
 import type { JobHandler } from '../../../../src/client/queue/index.ts'
-import { KeptState } from '../../../../src/client/queue/kept-states.ts'
+import { DeliveryState } from '../../../../src/client/queue/job-states.ts'
 import { openQueueOn } from '../../../../src/client/queue/queue.ts'
 import { replacing } from '../../simulator/cluster/replacing.ts'
 import { sleep } from '../../simulator/node/world.ts'
@@ -98,7 +98,7 @@ describe('a failure', () => {
     const stage = await setUp(0)
     const { simulation, start, calls } = stage
     await simulation.run((await openTracked(stage)).add('mail'))
-    using _ = replacing(KeptState, 'storeFailed', async (storeFailed, args) => {
+    using _ = replacing(DeliveryState, 'storeFailed', async (storeFailed, args) => {
       simulation.network.partition(['ann'], ['s1'])
       return await storeFailed(...args)
     })

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { owedCountOf, roleOfKept, stateRoomOf } from '../../../../src/broker/schedule/job-room.ts'
+import { owedCountOf, roleOfStateRecord, stateRoomOf } from '../../../../src/broker/schedule/job-room.ts'
 import { PendingRecords, pendingRecordBytes } from '../../../../src/broker/schedule/pending-records.ts'
 import { refusalOfRecords } from '../../../../src/broker/schedule/record-check.ts'
 import { Repeats } from '../../../../src/foundation/cron/index.ts'
-import { keptHeaders, keptKey, scheduleHeaders } from '../../../../src/foundation/jobs/index.ts'
+import { scheduleHeaders, stateHeaders, stateKey } from '../../../../src/foundation/jobs/index.ts'
 import { HeapBudget, Pacer } from '../../../../src/foundation/platform/index.ts'
 import type { KafkaRecord } from '../../../../src/foundation/protocol/index.ts'
 import { ManualTime } from '../coordinators/runtime/support.ts'
 
-const noneKept = { maxKept: 100, keptCount: 0, keeps: () => false, stateRoom: 0 }
+const noneKept = { maxStateRecords: 100, stateRecordCount: 0, keeps: () => false, stateRoom: 0 }
 
 test('full memory, unlike a full heap, refuses new ids, but no replacement or cancellation', async () => {
   const time = new ManualTime()
@@ -17,7 +17,7 @@ test('full memory, unlike a full heap, refuses new ids, but no replacement or ca
     repeats: new Repeats(),
     pace: new Pacer({ clock: time, timers: time }),
     capacity: { ...noneKept, maxPending: 100, room: 99, has: (key: Buffer) => key.toString() === 'pending' },
-    keptFault: () => undefined,
+    stateRecordFault: () => undefined,
     target: () => expect.unreachable('only a unique or tracked job is checked against its target'),
     heap,
     owedCount: 0,
@@ -50,7 +50,7 @@ test('new jobs leave memory for the states of accepted ones, and those states ar
     const record = { offset: 0, timestamp: 1, key, value: key, headers: [{ key: header, value: Buffer.from('1h') }] }
     const capacity = {
       ...noneKept,
-      maxKept: 1e6,
+      maxStateRecords: 1e6,
       maxPending: 1e6,
       room: 1e6,
       has: () => false,
@@ -60,7 +60,7 @@ test('new jobs leave memory for the states of accepted ones, and those states ar
       repeats,
       pace,
       capacity,
-      keptFault: () => undefined,
+      stateRecordFault: () => undefined,
       target: () => expect.unreachable('no record has terms'),
       heap,
       owedCount: owedCountOf(pending, kept),
@@ -70,7 +70,7 @@ test('new jobs leave memory for the states of accepted ones, and those states ar
   }
   const [repeats, pace] = [new Repeats(), new Pacer({ clock: time, timers: time })]
   const keep = (name: string) => {
-    kept.set(keptKey(name), 0, 1, 1, roleOfKept(keptKey(name)))
+    kept.set(stateKey(name), 0, 1, 1, roleOfStateRecord(stateKey(name)))
     account.set(kept.size * pendingRecordBytes)
   }
   let count = 0
@@ -79,6 +79,6 @@ test('new jobs leave memory for the states of accepted ones, and those states ar
   expect(count).toBeGreaterThan(10_000)
   expect(heap.usedRatio).toBeLessThan(1.01)
   account.set(4e6)
-  expect(await add(keptKey('done:0'), keptHeaders.duration)).toBe(true)
-  expect(await add(keptKey('job:forged'), keptHeaders.duration)).toBe(false)
+  expect(await add(stateKey('done:0'), stateHeaders.duration)).toBe(true)
+  expect(await add(stateKey('job:forged'), stateHeaders.duration)).toBe(false)
 })

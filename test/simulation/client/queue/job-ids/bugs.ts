@@ -8,10 +8,10 @@ import { Lookups } from '../../../../../src/broker/schedule/lookups.ts'
 import { PendingRecords } from '../../../../../src/broker/schedule/pending-records.ts'
 import { ScheduleLog } from '../../../../../src/broker/schedule/schedule-log.ts'
 import { Claims } from '../../../../../src/client/engine/share/claims.ts'
-import { KeptRecords } from '../../../../../src/client/jobs/index.ts'
+import { StateRecords } from '../../../../../src/client/jobs/index.ts'
 import { JobLists } from '../../../../../src/client/queue/job-lists.ts'
-import { KeptState } from '../../../../../src/client/queue/kept-states.ts'
-import { type Change, type JobTerms, keptKey } from '../../../../../src/foundation/jobs/index.ts'
+import { DeliveryState } from '../../../../../src/client/queue/job-states.ts'
+import { type Change, type JobTerms, stateKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
 import { replacing, together } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
@@ -82,12 +82,12 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
     property: /^(one order|the last state is returned|a finished job stays finished)/,
   },
   'a job is acknowledged without its result': {
-    install: () => replacing(KeptState, 'storeDone', async () => true),
+    install: () => replacing(DeliveryState, 'storeDone', async () => true),
     property: 'every job ends',
   },
   'a worker looks for a cancellation only while the job runs': {
     install: () =>
-      replacing(KeptRecords, 'lookUp', (lookUp, [id, names, afterOffset]) => {
+      replacing(StateRecords, 'lookUp', (lookUp, [id, names, afterOffset]) => {
         const isWorkers = names[0]?.startsWith('done:')
         return lookUp(id, isWorkers ? names.slice(0, 1) : names, afterOffset)
       }),
@@ -107,11 +107,11 @@ export const jobIdBugs: Readonly<Record<string, PlantedBug>> = {
   },
   'a job that is done is stored as failed': {
     install: () =>
-      replacing(KeptRecords, 'write', (write, [records]) =>
+      replacing(StateRecords, 'write', (write, [records]) =>
         write(
           records.map((each) => ({
             ...each,
-            key: keptKey(
+            key: stateKey(
               Buffer.from(each.key!)
                 .toString('latin1', 1)
                 .replace(/^done:/, 'failed:'),

@@ -1,8 +1,8 @@
 /** What applications do with one id. Each script has an id of its own, so that its history can be judged alone. */
-import type { KeptRecords } from '../../../../../src/client/jobs/index.ts'
+import type { StateRecords } from '../../../../../src/client/jobs/index.ts'
 import type { AddOptions, Queue, TrackedQueue } from '../../../../../src/client/queue/index.ts'
 import { RookeryError } from '../../../../../src/foundation/base/index.ts'
-import { keptKey, keptName } from '../../../../../src/foundation/jobs/index.ts'
+import { stateKey, stateName } from '../../../../../src/foundation/jobs/index.ts'
 import type { Platform } from '../../../../../src/foundation/platform/index.ts'
 import { sleep } from '../../../simulator/node/world.ts'
 import type { AddedJob, Call, IdHistory, Kind } from './judge.ts'
@@ -15,7 +15,7 @@ export interface Application {
   readonly plain: Queue
   /** By `track.for`. */
   readonly tracked: ReadonlyMap<number, TrackedQueue>
-  readonly records: KeptRecords
+  readonly records: StateRecords
 }
 
 export interface Stage {
@@ -85,7 +85,7 @@ export class Script {
       const choice = this.#stage.platform.random.int(7)
       if (choice === 0) await this.#call(forgets, () => this.#application.plain.forget(id))
       else if (choice === 1 && trackMs !== undefined) await this.#cancel()
-      else if (choice === 2 && this.#chance(0.3)) this.#stage.writeAndAbort(keptKey(keptName('hold', id)))
+      else if (choice === 2 && this.#chance(0.3)) this.#stage.writeAndAbort(stateKey(stateName('hold', id)))
       else await this.read()
     }
   }

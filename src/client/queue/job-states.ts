@@ -1,6 +1,6 @@
 /**
  * The worker's side of unique and tracked jobs: it frees their ids, stores their states, and looks for their cancellation.
- * `foundation/jobs/job-terms.ts` lists the kept records.
+ * `foundation/jobs/job-terms.ts` lists the state records.
  *
  * A job's end is stored before the job is acknowledged. If the worker dies in between, the job is delivered again, and the next
  * worker finds that it is done. The other order could leave a finished job as running for ever.
@@ -10,17 +10,17 @@ import { messageOf } from '../../foundation/base/index.ts'
 import {
   type JobTerms,
   jobHeaders,
-  type KeptKind,
-  keptKey,
-  keptName,
   parseJobTerms,
-  parseKeptValue,
   parseRetryMark,
+  parseStateValue,
+  type StateKind,
+  stateKey,
+  stateName,
 } from '../../foundation/jobs/index.ts'
 import { pause, type Timer } from '../../foundation/platform/index.ts'
 import { backoffMs, type Cluster, type Failure, type OutgoingRecord } from '../engine/index.ts'
 import type { Delivery } from '../engine/share/index.ts'
-import { freeRecord, KeptRecords, keptRecord } from '../jobs/index.ts'
+import { freeRecord, StateRecords, stateRecord } from '../jobs/index.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import { jobName, type RunningJob } from './job.ts'
 import { ProgressWriter } from './progress-writer.ts'
@@ -44,12 +44,12 @@ interface Shared {
 
 /** The schedule topic of one queue. */
 interface Store {
-  readonly records: KeptRecords
+  readonly records: StateRecords
   /** A write has succeeded. */
   isWritable: boolean
 }
 
-export class KeptStates {
+export class JobStates {
   readonly #shared: Shared
   readonly #groupId: string
   /** By the queue's topic. */
@@ -61,7 +61,7 @@ export class KeptStates {
   }
 
   /** Undefined for a job that needs nothing from this worker. */
-  of(delivery: Delivery, running: RunningJob): KeptState | undefined {
+  of(delivery: Delivery, running: RunningJob): DeliveryState | undefined {
     const { job } = running
     const text = job.header(jobHeaders.terms)
     // A job that was copied to Kafka has no schedule topic there.
@@ -70,11 +70,11 @@ export class KeptStates {
     const track = terms.track?.group === this.#groupId ? terms.track : undefined
     if (track === undefined && terms.unique?.until === undefined) return undefined
     const store = this.#stores.get(job.topic) ?? {
-      records: new KeptRecords(this.#shared.cluster, job.topic, { creates: true }),
+      records: new StateRecords(this.#shared.cluster, job.topic, { creates: true }),
       isWritable: false,
     }
     this.#stores.set(job.topic, store)
-    return new KeptState(this.#shared, store, { ...terms, track }, delivery, running)
+    return new DeliveryState(this.#shared, store, { ...terms, track }, delivery, running)
   }
 
   /** From now on, an end that cannot be stored gives its job back. */
@@ -84,7 +84,7 @@ export class KeptStates {
 }
 
 /** One delivery of a unique or tracked job. A method that resolves with false has settled the delivery itself. */
-export class KeptState {
+export class DeliveryState {
   /** The job was cancelled while its handler ran. */
   isCancelled = false
   readonly #shared: Shared
@@ -189,20 +189,21 @@ export class KeptState {
     const offset = await this.#write(written)
     if (!this.isTracked) return undefined
     // The last worker may have died between storing a failure and its acknowledgement.
-    const kinds: KeptKind[] = this.#delivery.facts!.crashCount > 0 ? ['done', 'cancel', 'failed'] : ['done', 'cancel']
-    const { kept } = await this.#store.records.lookUp(
+    const kinds: StateKind[] = this.#delivery.facts!.crashCount > 0 ? ['done', 'cancel', 'failed'] : ['done', 'cancel']
+    const { stateRecords } = await this.#store.records.lookUp(
       null,
       kinds.map((kind) => this.#nameOf(kind)),
       offset,
     )
-    const done = kept.get(this.#nameOf('done'))
+    const done = stateRecords.get(this.#nameOf('done'))
     if (done === undefined) {
-      if (kept.has(this.#nameOf('cancel'))) return 'cancel'
+      if (stateRecords.has(this.#nameOf('cancel'))) return 'cancel'
       // The job has not failed while it runs.
-      if (kept.has(this.#nameOf('failed'))) await this.#write([{ key: keptKey(this.#nameOf('failed')), value: null }])
+      if (stateRecords.has(this.#nameOf('failed')))
+        await this.#write([{ key: stateKey(this.#nameOf('failed')), value: null }])
       return undefined
     }
-    const { position } = parseKeptValue(done.text)
+    const { position } = parseStateValue(done.text)
     if (position === this.#origin || position === jobName(this.#running.job)) return 'done'
     // Another producer has copied the headers of a job that is done. This record is a job of its own, without a state.
     this.#terms = { ...this.#terms, track: undefined }
@@ -214,7 +215,7 @@ export class KeptState {
       // The worker reports an outage itself, and the next check may succeed.
       const found = await this.#store.records.lookUp(null, [this.#nameOf('cancel')]).catch(() => undefined)
       if (this.#cancelTimer === undefined || this.#delivery.isLost) return
-      if (!found?.kept.size) return this.#watchForCancel()
+      if (!found?.stateRecords.size) return this.#watchForCancel()
       this.isCancelled = true
       this.#running.abort(new QueueError('JOB_CANCELLED', `Job ${this.#running.job.id} was cancelled`))
     }
@@ -227,7 +228,7 @@ export class KeptState {
   /** Tries for as long as the worker has the lock. Giving the job back would run its handler again. */
   async #storeEnd(kind: 'done' | 'failed', fields: object): Promise<boolean> {
     const written = [...this.#freeing('finished'), ...this.#state(kind, fields)]
-    if (this.isTracked) written.push({ key: keptKey(this.#nameOf('run')), value: null })
+    if (this.isTracked) written.push({ key: stateKey(this.#nameOf('run')), value: null })
     while (written.length > 0) {
       try {
         await this.#write(written)
@@ -273,15 +274,15 @@ export class KeptState {
     return [freeRecord(this.#running.job.id, token, this.#queuedAtMs + unique.forMs)]
   }
 
-  #state(kind: KeptKind, fields: object): OutgoingRecord[] {
+  #state(kind: StateKind, fields: object): OutgoingRecord[] {
     const { track } = this.#terms
     if (track === undefined) return []
     const value = { attempt: this.#running.job.attempt, progress: this.#progress?.value, ...fields }
-    return [keptRecord(this.#nameOf(kind), value, { untilMs: this.#queuedAtMs + track.forMs })]
+    return [stateRecord(this.#nameOf(kind), value, { untilMs: this.#queuedAtMs + track.forMs })]
   }
 
-  #nameOf(kind: KeptKind): string {
-    return keptName(kind, this.#terms.token)
+  #nameOf(kind: StateKind): string {
+    return stateName(kind, this.#terms.token)
   }
 
   /** The work is done whatever the handler has returned. So a result that cannot be stored is left out, and reported. */

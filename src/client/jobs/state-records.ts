@@ -1,5 +1,5 @@
 import { type Deferred, Deque, deferred, type Offset, type RookeryError } from '../../foundation/base/index.ts'
-import { formatTime, keptHeaders, keptKey, keptName, scheduleSuffix } from '../../foundation/jobs/index.ts'
+import { formatTime, scheduleSuffix, stateHeaders, stateKey, stateName } from '../../foundation/jobs/index.ts'
 import { nextTurn, type Timer } from '../../foundation/platform/index.ts'
 import { apis, ErrorCode, type FoundJobs } from '../../foundation/protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../engine/index.ts'
@@ -23,12 +23,12 @@ export interface Found {
   readonly maxJobAgeMs: number
   readonly pending: FoundJobs['lookups'][number]['pending']
   /** By name. One that is missing here does not exist. */
-  readonly kept: ReadonlyMap<string, { readonly untilMs: number; readonly text: string }>
+  readonly stateRecords: ReadonlyMap<string, { readonly untilMs: number; readonly text: string }>
 }
 
 interface Question {
   readonly id: string | null
-  readonly keptNames: readonly string[]
+  readonly stateNames: readonly string[]
   readonly afterOffset: Offset
   readonly deadlineMs: number
   readonly response: Deferred<Found>
@@ -38,28 +38,32 @@ interface Question {
 const maxLookupsPerRequest = 200
 const deadlineCheckMs = 250
 
-/** A kept record. Its value is written as JSON. */
-export function keptRecord(name: string, value: object, life: { untilMs: number } | { forMs: number }): OutgoingRecord {
+/** A state record. Its value is written as JSON. */
+export function stateRecord(
+  name: string,
+  value: object,
+  life: { untilMs: number } | { forMs: number },
+): OutgoingRecord {
   const header =
     'untilMs' in life
-      ? { key: keptHeaders.until, value: Buffer.from(formatTime(life.untilMs)) }
-      : { key: keptHeaders.duration, value: Buffer.from(`${life.forMs}`) }
-  return { key: keptKey(name), value: Buffer.from(JSON.stringify(value)), headers: [header] }
+      ? { key: stateHeaders.until, value: Buffer.from(formatTime(life.untilMs)) }
+      : { key: stateHeaders.duration, value: Buffer.from(`${life.forMs}`) }
+  return { key: stateKey(name), value: Buffer.from(JSON.stringify(value)), headers: [header] }
 }
 
 /** The record with which a job gives up its hold. It names the id, so that the scheduler can find the hold and delete both. */
 export function freeRecord(id: string | undefined, token: string, untilMs: number): OutgoingRecord {
-  return keptRecord(keptName('free', token), { id }, { untilMs })
+  return stateRecord(stateName('free', token), { id }, { untilMs })
 }
 
 /** The topic has no schedule topic, or one that cannot have unique and tracked jobs. */
-export function hasNoKeptRecords(error: RookeryError): boolean {
+export function hasNoStateRecords(error: RookeryError): boolean {
   const isUnfit = error instanceof RequestRefusedError && error.errorCode === ErrorCode.INVALID_CONFIG
   return isUnfit || error instanceof UnknownTopicError || error instanceof JobIdsOffError
 }
 
-/** Reads and writes the kept records in the schedule topic of one queue. Concurrent calls share requests. */
-export class KeptRecords {
+/** Reads and writes the state records in the schedule topic of one queue. Concurrent calls share requests. */
+export class StateRecords {
   readonly cluster: Cluster
   readonly topic: string
   readonly changes: LeaderChanges
@@ -99,17 +103,17 @@ export class KeptRecords {
 
   /** Writes a record that expires at once. That shows that this user can write others, and raises a single node's level. */
   async probe(): Promise<void> {
-    await this.write([keptRecord('probe', {}, { forMs: 0 })])
+    await this.write([stateRecord('probe', {}, { forMs: 0 })])
   }
 
   /**
-   * Finds the pending jobs with `id`, and some kept records. The result reflects every write that was acknowledged before the
+   * Finds the pending jobs with `id`, and some state records. The result reflects every write that was acknowledged before the
    * call. With `afterOffset` it need only reflect the log up to that write, which is cheaper.
    */
-  lookUp(id: string | null, keptNames: readonly string[], afterOffset: Offset = -1): Promise<Found> {
+  lookUp(id: string | null, stateNames: readonly string[], afterOffset: Offset = -1): Promise<Found> {
     const { awake, timeoutMs } = this.cluster
     const response = deferred<Found>()
-    this.#questions.pushBack({ id, keptNames, afterOffset, deadlineMs: awake.clock.monotonic() + timeoutMs, response })
+    this.#questions.pushBack({ id, stateNames, afterOffset, deadlineMs: awake.clock.monotonic() + timeoutMs, response })
     void this.#askAll()
     return response.promise
   }
@@ -165,7 +169,7 @@ export class KeptRecords {
     const jobLookups = {
       topicName: topic,
       afterOffset,
-      lookups: questions.map(({ id, keptNames }) => ({ id, keptNames })),
+      lookups: questions.map(({ id, stateNames }) => ({ id, stateNames })),
     }
     // The broker may hold the request for a moment, and the writes must not wait behind it.
     const call = async () =>
@@ -184,14 +188,14 @@ export class KeptRecords {
     for (const [index, question] of questions.entries()) {
       const found = lookups[index]
       if (found?.hasResponse) {
-        const kept = found.kept.map(({ index, untilMs, value }) => {
-          return [question.keptNames[index]!, { untilMs, text: value.toString() }] as const
+        const stateRecords = found.stateRecords.map(({ index, untilMs, value }) => {
+          return [question.stateNames[index]!, { untilMs, text: value.toString() }] as const
         })
         question.response.resolve({
           nowMs: found.nowMs,
           maxJobAgeMs: maxJobAgeMs < 0 ? Number.POSITIVE_INFINITY : maxJobAgeMs,
           pending: found.pending,
-          kept: new Map(kept),
+          stateRecords: new Map(stateRecords),
         })
       } else if (nowMs < question.deadlineMs) this.#questions.pushBack(question)
       else question.response.reject(this.#noResponseError())

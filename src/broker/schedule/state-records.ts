@@ -13,8 +13,8 @@ const maxBytes = 4 * 1024 * 1024
 
 interface ExpiryParts {
   readonly log: ScheduleLog
-  /** The due time of a kept record is its expiry. */
-  readonly kept: PendingRecords
+  /** The due time of a state record is its expiry. */
+  readonly stateRecords: PendingRecords
   readonly cancellations: Cancellations
   readonly config: TopicConfig
   readonly nowMs: number
@@ -22,13 +22,13 @@ interface ExpiryParts {
   readonly trustedMs: number
 }
 
-/** Appends tombstones for some of the kept records whose time has passed. Reading those wakes the scheduler for the rest. */
-export async function expireKept(parts: ExpiryParts): Promise<void> {
-  const { log, kept, cancellations, config, nowMs, trustedMs } = parts
-  if (kept.nextDueMs + expiryLagMs > trustedMs) return
+/** Appends tombstones for some of the state records whose time has passed. Reading those wakes the scheduler for the rest. */
+export async function expireStateRecords(parts: ExpiryParts): Promise<void> {
+  const { log, stateRecords, cancellations, config, nowMs, trustedMs } = parts
+  if (stateRecords.nextDueMs + expiryLagMs > trustedMs) return
   const expired: DueRecord[] = []
   for (let sizeBytes = 0; expired.length < maxRecords && sizeBytes < maxBytes;) {
-    const record = kept.takeDue(trustedMs)
+    const record = stateRecords.takeDue(trustedMs)
     if (record === undefined) break
     expired.push(record)
     sizeBytes += record.sizeBytes
@@ -45,18 +45,18 @@ export async function expireKept(parts: ExpiryParts): Promise<void> {
       for (const record of expired) {
         const content = contents.get(record.offset)
         // A tombstone would delete the later record of this key too.
-        if (log.isUnsettled(record.id)) kept.setAside(record, 'unsettled')
-        else if (content === undefined || content instanceof CorruptBatchError) kept.remove(record)
+        if (log.isUnsettled(record.id)) stateRecords.setAside(record, 'unsettled')
+        else if (content === undefined || content instanceof CorruptBatchError) stateRecords.remove(record)
         else if (guardsQueuedJob(content.key!, content.value!) && cancellations.isNeeded(content.appendedAtMs)) {
-          kept.set(content.key!, record.offset, trustedMs + cancellationStepMs, record.sizeBytes, 'state')
+          stateRecords.set(content.key!, record.offset, trustedMs + cancellationStepMs, record.sizeBytes, 'state')
         } else {
           tombstones.push({ timestamp: nowMs, key: content.key, value: null })
-          kept.setAside(record, 'ended')
+          stateRecords.setAside(record, 'ended')
         }
       }
       log.appendPlain(inBatches(tombstones, sizeOf, config.maxMessageBytes))
     })
   } finally {
-    kept.requeue('taken', maxRecords)
+    stateRecords.requeue('taken', maxRecords)
   }
 }
