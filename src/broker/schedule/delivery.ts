@@ -12,7 +12,7 @@ import {
   withoutHeaders,
 } from '../../foundation/protocol/index.ts'
 import { sizeOf } from './batches.ts'
-import { deliveryKeyOf, headerText, scheduleHeaderNames, termsOf } from './due-time.ts'
+import { deliveryKeyOf, headerText, jobOptionsOf, scheduleHeaderNames } from './due-time.ts'
 import { stateRecordsOf } from './holds.ts'
 import type { DueRecord } from './pending-records.ts'
 import type { Target } from './target.ts'
@@ -47,9 +47,9 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
   if (fault !== undefined) return fault
   const { key } = bare
   const nextMs = nextOccurrenceMs(content, context)
-  const terms = termsOf(content.headers)
+  const jobOptions = jobOptionsOf(content.headers)
   const headers = withJobTimes(bare.headers, due.dueMs, nextMs)
-  const dated = { ...bare, headers: terms === undefined ? headers : withQueuedAt(headers, nowMs) }
+  const dated = { ...bare, headers: jobOptions === undefined ? headers : withQueuedAt(headers, nowMs) }
   const record = fits(dated, target.config) ? dated : bare
   const successor = successorOf(content, nextMs, nowMs)
   if (!fits(successor, config)) {
@@ -58,7 +58,11 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
   const { writable, partitionCount } = target
   const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
   const id = jobIdOfKey(content.key!)
-  const job = terms && { id, isUnique: terms.unique !== undefined, stateRecords: stateRecordsOf(id, terms, nowMs) }
+  const job = jobOptions && {
+    id,
+    isUnique: jobOptions.unique !== undefined,
+    stateRecords: stateRecordsOf(id, jobOptions, nowMs),
+  }
   if (job?.stateRecords.some((stateRecords) => !fits(stateRecords, config))) {
     return `The job's id is too long for max.message.bytes=${config.maxMessageBytes} of the schedule topic`
   }

@@ -2,9 +2,9 @@ import type { ParsedTime } from '../../foundation/base/index.ts'
 import { shortened } from '../../foundation/config/index.ts'
 import type { Repeats } from '../../foundation/cron/index.ts'
 import {
-  type JobTerms,
+  type JobOptions,
   jobHeaders,
-  parseJobTerms,
+  parseJobOptions,
   scheduleHeaders,
   statedDueTime,
   statedExpiry,
@@ -56,9 +56,9 @@ export function expiryOf({ headers, timestamp }: KafkaRecord): ParsedTime | unde
 }
 
 /** Undefined unless the record is a unique or tracked job. */
-export function termsOf(headers: RecordHeaders): JobTerms | undefined {
-  const text = headerText(headers, jobHeaders.terms)
-  return text === undefined ? undefined : parseJobTerms(text)
+export function jobOptionsOf(headers: RecordHeaders): JobOptions | undefined {
+  const text = headerText(headers, jobHeaders.jobOptions)
+  return text === undefined ? undefined : parseJobOptions(text)
 }
 
 /**

@@ -12,7 +12,7 @@
  */
 import {
   formatTime,
-  type JobTerms,
+  type JobOptions,
   parseQueuedJob,
   type QueuedJob,
   type StateKind,
@@ -41,7 +41,7 @@ export interface HoldParts {
 }
 
 /** The state records that the delivery of a job writes. */
-export function stateRecordsOf(id: Buffer, { token, unique, track }: JobTerms, nowMs: number): RecordInput[] {
+export function stateRecordsOf(id: Buffer, { token, unique, track }: JobOptions, nowMs: number): RecordInput[] {
   const value = { token, queuedAtMs: nowMs, group: track?.group } satisfies QueuedJob
   const recordOf = (kind: StateKind, forMs: number) => stateRecordOf(keyOf(kind, id), value, nowMs + forMs, nowMs)
   return [...(unique ? [recordOf('hold', unique.forMs)] : []), ...(track ? [recordOf('job', track.forMs)] : [])]

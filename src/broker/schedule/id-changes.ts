@@ -14,7 +14,7 @@ import {
   type ChangeOutcome,
   countingJob,
   type IdChange,
-  type JobTerms,
+  type JobOptions,
   type NamedJob,
   type QueuedJob,
   type StateKind,
@@ -32,7 +32,7 @@ interface PendingJob {
   readonly dueMs: number
   readonly isOnItsWay: boolean
   readonly isRepeated: boolean
-  readonly terms: JobTerms | undefined
+  readonly jobOptions: JobOptions | undefined
   readonly content: RecordContent & { readonly key: Buffer }
 }
 
@@ -102,7 +102,7 @@ class Step {
       case 'resume':
         return change.jobs.map((job) => this.#resume(job))
       case 'revive':
-        return [this.#revive(change)]
+        return [this.#retry(change)]
       default:
         return unreachable(change)
     }
@@ -135,7 +135,7 @@ class Step {
     // It stops repeating, but an occurrence may wait in the queue, or for a retry.
     if (pending.isRepeated) return 'unknown'
     this.#hasWithdrawn ||= counts
-    const { token, track } = pending.terms ?? {}
+    const { token, track } = pending.jobOptions ?? {}
     if (!counts || token === undefined || track === undefined) return 'cancelled'
     // It becomes the latest job with its id. A wait for the job before it lasts only as long as `job:ID` does.
     const untilMs = Math.max(this.#nowMs + track.forMs, records.queued?.untilMs ?? 0)
@@ -173,7 +173,7 @@ class Step {
     const records = this.#records
     const pending = this.#pendingOf(job)
     if (pending === undefined) return 'gone'
-    if (pending.terms?.unique !== undefined && records.hold !== undefined) return 'held'
+    if (pending.jobOptions?.unique !== undefined && records.hold !== undefined) return 'held'
     const { key, value, headers } = pending.content
     const { at, after } = scheduleHeaders
     const delay = { key: after, value: Buffer.from('0') }
@@ -183,33 +183,35 @@ class Step {
     return 'changed'
   }
 
-  #revive({ terms, seenOffset }: ChangeOf<'revive'>): ChangeOutcome {
+  #retry({ jobOptions, seenOffset }: ChangeOf<'revive'>): ChangeOutcome {
     const records = this.#records
     const { id, queued, hold, states } = records
-    const { token, unique, track } = terms
+    const { token, unique, track } = jobOptions
     const { isDone, isCancelled, failedOffset } = this.#stateOf(token)
     if (isDone) return 'ended'
     if (isCancelled) return 'was-cancelled'
     if (unique !== undefined && hold !== undefined && hold.token !== token) return 'held'
     const offsets = [queued?.offset, hold?.offset, failedOffset]
     if (offsets.some((offset = unwritten) => offset >= seenOffset)) return 'gone'
-    const revived = { token, queuedAtMs: this.#nowMs, offset: unwritten }
+    const retried = { token, queuedAtMs: this.#nowMs, offset: unwritten }
     if (unique !== undefined) {
       this.#write(keyOf('free', token), null)
-      records.hold = { ...revived, untilMs: this.#nowMs + unique.forMs }
+      records.hold = { ...retried, untilMs: this.#nowMs + unique.forMs }
     }
     if (track !== undefined) {
       for (const key of [keyOf('withdrawn', id), keyOf('run', token), keyOf('failed', token)]) this.#write(key, null)
-      records.queued = { ...revived, untilMs: this.#nowMs + track.forMs }
+      records.queued = { ...retried, untilMs: this.#nowMs + track.forMs }
       states.set(token, noState)
     }
-    this.written.push(...stateRecordsOf(id, terms, this.#nowMs))
+    this.written.push(...stateRecordsOf(id, jobOptions, this.#nowMs))
     return 'changed'
   }
 
   /** A job that was made due has another offset, and still its token. */
   #pendingOf({ offset, token }: NamedJob): PendingJob | undefined {
-    return this.#records.pending.find((each) => (offset >= 0 && each.offset === offset) || each.terms?.token === token)
+    return this.#records.pending.find(
+      (each) => (offset >= 0 && each.offset === offset) || each.jobOptions?.token === token,
+    )
   }
 
   #stateOf(token: string): TokenState {

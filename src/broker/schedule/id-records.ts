@@ -2,7 +2,7 @@
 import type { Offset } from '../../foundation/base/index.ts'
 import { immediateKey, parseQueuedJob, parseStateValue } from '../../foundation/jobs/index.ts'
 import { CorruptBatchError, type RecordContent } from '../../foundation/protocol/index.ts'
-import { termsOf } from './due-time.ts'
+import { jobOptionsOf } from './due-time.ts'
 import { holdIn, keyOf } from './holds.ts'
 import type { IdRecords } from './id-changes.ts'
 import { findStateRecord, type LookupParts, pendingStateOf } from './lookups.ts'
@@ -44,7 +44,7 @@ export function locateId(id: Buffer, tokens: readonly string[], parts: LookupPar
         .flatMap((record) => {
           const content = contentOf(record)
           if (!content?.key) return []
-          const own = { terms: termsOf(content.headers), content: { ...content, key: content.key } }
+          const own = { jobOptions: jobOptionsOf(content.headers), content: { ...content, key: content.key } }
           return { ...pendingStateOf(record, content, parts), ...own }
         }),
       queued: job && { ...job, offset: queued.offset, untilMs: queued.dueMs },

@@ -23,7 +23,7 @@ export interface DueRecord {
 const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid', 'ended'] as const
 export type AsideReason = (typeof reasons)[number]
 
-/** `job` is a pending job with terms, or the state record `job:ID`. `state` is any other record of the queue's own but a hold. */
+/** `job` is a pending job with `JobOptions`, or the state record `job:ID`. `state` is any other record of the queue's own but a hold. */
 const roles = ['other', 'job', 'hold', 'state', 'repeated'] as const
 export type RecordRole = (typeof roles)[number]
 

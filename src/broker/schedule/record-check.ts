@@ -4,7 +4,7 @@ import type { HeapBudget, HeapClient, Pacer } from '../../foundation/platform/in
 import type { KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
 import { bareRecordOf, targetFaultOf } from './delivery.ts'
-import { dueTimeOf, expiryOf, headerText, termsOf } from './due-time.ts'
+import { dueTimeOf, expiryOf, headerText, jobOptionsOf } from './due-time.ts'
 import { idOf } from './id-table.ts'
 import { roleOfStateRecord } from './job-room.ts'
 import { pendingRecordBytes } from './pending-records.ts'
@@ -51,7 +51,7 @@ interface Additions {
   /** One of those is not the queue's own. */
   hasNewForeign: boolean
   /** A job is unique or tracked. */
-  hasTerms: boolean
+  hasJobOptions: boolean
 }
 
 const maxRecordErrors = 100
@@ -72,7 +72,7 @@ export async function refusalOfRecords(
     newStateRecordCount: 0,
     newStateCount: 0,
     hasNewForeign: false,
-    hasTerms: false,
+    hasJobOptions: false,
   }
   let batchIndex = -1
   for (const record of records) {
@@ -84,10 +84,10 @@ export async function refusalOfRecords(
     const due = dueTimeOf(record, repeats)
     const expiry = due.ok ? undefined : expiryOf(record)
     const time = expiry ?? due
-    const hasTerms = due.ok && headerText(record.headers, jobHeaders.terms) !== undefined
-    const message = time.ok ? (hasTerms ? termsFaultOf(record, options) : repeatFaultOf(record)) : time.error
+    const hasJobOptions = due.ok && headerText(record.headers, jobHeaders.jobOptions) !== undefined
+    const message = time.ok ? (hasJobOptions ? jobOptionsFaultOf(record, options) : repeatFaultOf(record)) : time.error
     if (message !== undefined && recordErrors.push({ batchIndex, message }) === maxRecordErrors) break
-    added.hasTerms ||= hasTerms
+    added.hasJobOptions ||= hasJobOptions
     added.hasStateRecords ||= expiry !== undefined
     if (expiry !== undefined) {
       if (capacity.keeps(key)) continue
@@ -99,7 +99,7 @@ export async function refusalOfRecords(
   }
   const [first] = recordErrors
   if (first !== undefined) return { ok: false, reason: 'invalid-record', message: first.message, recordErrors }
-  const stateRecordFault = added.hasStateRecords || added.hasTerms ? options.stateRecordFault() : undefined
+  const stateRecordFault = added.hasStateRecords || added.hasJobOptions ? options.stateRecordFault() : undefined
   const message = stateRecordFault ?? lackOfStateRoom(added, capacity) ?? lackOfRoom(added, options)
   return message === undefined ? undefined : { ok: false, reason: 'policy-violation', message }
 }
@@ -110,9 +110,9 @@ function repeatFaultOf({ headers }: KafkaRecord): string | undefined {
 }
 
 /** A plain job that its topic refuses fails at once. So must this one, or its caller would wait for it for ever. */
-function termsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | undefined {
-  const name = jobHeaders.terms
-  if (termsOf(record.headers) === undefined)
+function jobOptionsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | undefined {
+  const name = jobHeaders.jobOptions
+  if (jobOptionsOf(record.headers) === undefined)
     return `The header ${name} is invalid; expected one that rookery/queue has written`
   if (headerText(record.headers, scheduleHeaders.repeat) !== undefined) {
     return `A repeated job cannot be unique or tracked; expected no header ${name}`
@@ -126,7 +126,7 @@ function termsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | u
  */
 function lackOfStateRoom(added: Additions, { stateRecordCount, maxStateRecords }: Capacity): string | undefined {
   const full = `it has ${stateRecordCount} state records, and schedule.max.kept=${maxStateRecords}`
-  if (added.hasTerms && stateRecordCount >= maxStateRecords) {
+  if (added.hasJobOptions && stateRecordCount >= maxStateRecords) {
     return `The topic has no room for unique or tracked jobs: ${full}. Raise it, or keep ids and states for a shorter time with the option for`
   }
   if (!added.hasNewForeign || stateRecordCount + added.newStateRecordCount <= 2 * maxStateRecords) return undefined

@@ -1,6 +1,6 @@
 /** A queue's group is renamed by copying its start offsets. That is right only if those say all about its progress. */
 import { nameText, partitionName, UsageError } from '../../foundation/base/index.ts'
-import { jobHeaders, parseJobTerms, parseRetryMark, scheduleSuffix } from '../../foundation/jobs/index.ts'
+import { jobHeaders, parseJobOptions, parseRetryMark, scheduleSuffix } from '../../foundation/jobs/index.ts'
 import {
   type Cluster,
   describeMembership,
@@ -29,7 +29,7 @@ export async function requireRenamable(cluster: Cluster, groupId: string, topics
       return { ...range, nextOffset: Math.max(range.nextOffset, startOffset ?? 0) }
     })
     const namesGroup = (record: FetchedRecord) =>
-      parseJobTerms(headerOf(record, jobHeaders.terms) ?? '')?.track?.group === groupId ||
+      parseJobOptions(headerOf(record, jobHeaders.jobOptions) ?? '')?.track?.group === groupId ||
       parseRetryMark(headerOf(record, jobHeaders.retry), topic)?.group === groupId
     const naming = new Set<string>()
     await readRanges(cluster, unfinished, (record) => void (namesGroup(record) && naming.add(topic)))

@@ -2,7 +2,7 @@ import { forEachBounded, partitionName, RookeryError, suggested, UsageError } fr
 import {
   type DiscardResult,
   jobHeaders,
-  parseJobTerms,
+  parseJobOptions,
   parseRetryMark,
   type RetryMark,
   type RetryResult,
@@ -30,8 +30,8 @@ import {
 import { type FailedJob, withLetters } from './failed-jobs.ts'
 import type { FailedJobRef } from './failed-list.ts'
 import { unlistJobs } from './job-claims.ts'
-import { releaseJob, reviveJob, termsJobOf, undoRevival } from './job-revival.ts'
 import { headerOf, recordsAt } from './queue-records.ts'
+import { beginRetry, jobWithOptionsOf, releaseJob, undoRetry } from './retry-change.ts'
 import { StateRecords } from './state-records.ts'
 
 /**
@@ -69,17 +69,18 @@ export async function retryJobs(
       }
     }
     const records = new StateRecords(cluster, topic, { creates: false })
-    const termsOf = (content: FetchedRecord) => (isQueue ? termsJobOf(content, topic, runner) : undefined)
-    // All are revived before the first is sent, so that they keep their order.
-    const revivals = await Promise.all(
-      Array.from(contents.values(), termsOf).map((job) => job && reviveJob(records, job)),
+    const jobOptionsOf = (content: FetchedRecord) => (isQueue ? jobWithOptionsOf(content, topic, runner) : undefined)
+    // All get their holds and states before the first is sent, so that they keep their order.
+    const retries = await Promise.all(
+      Array.from(contents.values(), jobOptionsOf).map((job) => job && beginRetry(records, job)),
     )
     const add = async ([job, content]: [FailedJob, FetchedRecord], index: number) => {
-      const revival = revivals[index]
-      if (revival instanceof RookeryError) return void errors.set(job, revival)
-      await send(topic, retryRecordOf(job, runner, content, revival)).catch(async (error: unknown) => {
+      const retryResult = retries[index]
+      if (retryResult instanceof RookeryError) return void errors.set(job, retryResult)
+      await send(topic, retryRecordOf(job, runner, content, retryResult)).catch(async (error: unknown) => {
         errors.set(job, error)
-        if (revival !== undefined) await undoRevival(records, job, { ...termsOf(content)!, queuedAtMs: revival })
+        if (retryResult !== undefined)
+          await undoRetry(records, job, { ...jobOptionsOf(content)!, queuedAtMs: retryResult })
       })
     }
     await Promise.all([...contents].map(add))
@@ -153,10 +154,10 @@ export async function discardJobs(
     topics.filter(hasSchedule).map((topic) => [topic, new StateRecords(cluster, topic, { creates: false })]),
   )
   const release = async ({ letter, topic }: FailedJob) => {
-    const job = termsJobOf(letter, topic, groupId)
+    const job = jobWithOptionsOf(letter, topic, groupId)
     if (job === undefined) return undefined
     // Without `until`, a job holds its id beyond its failure. Only the hold of a retry is newer than the job.
-    const seenMs = freesIds || job.terms.unique?.until ? -1 : job.queuedAtMs || letter.timestamp
+    const seenMs = freesIds || job.jobOptions.unique?.until ? -1 : job.queuedAtMs || letter.timestamp
     return await releaseJob(stores.get(topic)!, job, { seenMs }).then(
       () => undefined,
       // Nearly all jobs have nothing to free, so a discard needs no more than the dead-letter topic.
@@ -202,11 +203,11 @@ function isWhole({ letter }: FailedJob): boolean {
 
 /** A job that goes to another group takes its state along, or it would read as failed whatever becomes of it. */
 function trackedFor(group: string, job: FailedJob, content: FetchedRecord): FetchedRecord {
-  const terms = parseJobTerms(headerOf(content, jobHeaders.terms) ?? '')
-  if (group === job.groupId || terms?.track?.group !== job.groupId) return content
+  const jobOptions = parseJobOptions(headerOf(content, jobHeaders.jobOptions) ?? '')
+  if (group === job.groupId || jobOptions?.track?.group !== job.groupId) return content
   const header = {
-    key: jobHeaders.terms,
-    value: Buffer.from(JSON.stringify({ ...terms, track: { ...terms.track, group } })),
+    key: jobHeaders.jobOptions,
+    value: Buffer.from(JSON.stringify({ ...jobOptions, track: { ...jobOptions.track, group } })),
   }
   return { ...content, headers: withHeaders(withoutHeaders(content.headers, [header.key]), [header]) }
 }

@@ -17,9 +17,9 @@ import {
   type ChangeOutcome,
   changeLimits,
   isForOtherGroup,
+  type JobWithOptions,
   jobHeaders,
   scheduleSuffix,
-  type TermsJob,
 } from '../../foundation/jobs/index.ts'
 import { type ClearJobsRequest, ErrorCode, type MessageInput, ownApis } from '../../foundation/protocol/index.ts'
 import {
@@ -37,10 +37,10 @@ import {
 } from '../engine/index.ts'
 import { deletionMarksOf } from './deleted-groups.ts'
 import { discardJobs } from './job-retries.ts'
-import { releaseJob, releaseToken, termsJobOf } from './job-revival.ts'
 import { callLeader, LeaderChanges, requireClearing } from './leader-changes.ts'
 import { headerOf, rangesOf, readRanges } from './queue-records.ts'
 import { type QueueStats, scheduleSettingsOf } from './queues.ts'
+import { jobWithOptionsOf, releaseJob, releaseToken } from './retry-change.ts'
 import { StateRecords } from './state-records.ts'
 
 export const clearedStates = ['waiting', 'scheduled', 'failed'] as const
@@ -291,18 +291,18 @@ class Clearing {
    */
   async #releaseUnread(partition: TopicPartition, nextOffset: Offset, endOffset: Offset, { endAtCall }: Bounds) {
     const { groupId, topic } = this.#queue
-    const found = new Map<Offset, TermsJob | undefined>()
+    const found = new Map<Offset, JobWithOptions | undefined>()
     let beforeOffset = endOffset
     await readRanges(this.#cluster, [{ ...partition, nextOffset, endOffset }], (record) => {
       const { offset } = record
       if (offset >= endAtCall && !this.#wasDueAtCall(record)) beforeOffset = Math.min(beforeOffset, offset)
       else if (!isForOtherGroup({ topic, header: (name) => headerOf(record, name) }, groupId ?? ''))
-        found.set(offset, termsJobOf(record, topic, groupId))
+        found.set(offset, jobWithOptionsOf(record, topic, groupId))
     })
     const jobs = new Map<Offset, boolean>()
     const releasing = Array.from(found, async ([offset, job]) => {
       // A job whose record stays, and which cannot be cancelled, is going to run. So it keeps its id.
-      if (offset > beforeOffset && job?.terms.track === undefined) return
+      if (offset > beforeOffset && job?.jobOptions.track === undefined) return
       const outcome = job && (await releaseJob(this.#records, job))
       if (outcome !== 'was-cancelled') jobs.set(offset, outcome === 'cancelled' || outcome === 'running')
     })

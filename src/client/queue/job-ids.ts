@@ -41,7 +41,7 @@ export class JobIds {
     this.#records = new StateRecords(cluster, topic, { creates: true })
   }
 
-  /** Rejects unless the cluster honours the terms of a job. Undefined once it has shown that. */
+  /** Rejects unless the cluster honours the options of a job. Undefined once it has shown that. */
   prepare(): Promise<void> | undefined {
     if (this.#isPrepared) return undefined
     this.#preparing ??= this.#prepare().finally(() => {
@@ -107,7 +107,7 @@ export class JobIds {
     const name = await cluster.retrying(() => ensureScheduleTopic(cluster, this.#topic))
     const fault = severalPartitionsFault(name, (await cluster.topic(name)).partitions.length)
     if (fault !== undefined) throw new QueueError('CONFIG_INVALID', fault)
-    // An older leader would take the job, and ignore its terms. It refuses a state record.
+    // An older leader would take the job, and ignore its options. It refuses a state record.
     if (!isRaised) await this.#records.probe()
     this.#isPrepared = true
   }

@@ -2,7 +2,7 @@ import { types } from 'node:util'
 import { isObject, messageOf, type ParsedTime, parseDelay } from '../../foundation/base/index.ts'
 import {
   immediateKey,
-  type JobTerms,
+  type JobOptions,
   jobHeaders,
   maxJobIdBytes,
   parseTime,
@@ -21,11 +21,11 @@ export interface JobRecord {
   /** The record belongs in the schedule topic. */
   readonly isScheduled: boolean
   /** The job is unique or tracked. */
-  readonly hasTerms?: boolean
+  readonly hasJobOptions?: boolean
 }
 
 /** The parts of a job that come from its queue. */
-interface Defaults extends Pick<JobTerms, 'topic' | 'track'> {
+interface Defaults extends Pick<JobOptions, 'topic' | 'track'> {
   newId(): string
   now(): number
 }
@@ -51,11 +51,11 @@ const optionOfHeader: ReadonlyMap<string, keyof AddOptions> = new Map([
   [jobHeaders.id, 'id'],
 ])
 
-/** A handler may pass its job's headers on to a new job, which has times and terms of its own. */
+/** A handler may pass its job's headers on to a new job, which has times and options of its own. */
 const uninherited: ReadonlySet<string> = new Set([
   jobHeaders.dueAt,
   jobHeaders.nextAt,
-  jobHeaders.terms,
+  jobHeaders.jobOptions,
   jobHeaders.queuedAt,
   jobHeaders.retry,
 ])
@@ -79,22 +79,25 @@ export function jobRecordOf(value: unknown, given: unknown, owner: string, defau
   add(jobHeaders.id, id)
   const record = { timestamp: defaults.now(), value: bytesOf(value, owner), headers }
   const isRepeated = scheduleHeaders.repeat in texts
-  const terms = isRepeated ? undefined : termsOf(options, defaults)
-  if (delay === undefined && at === undefined && !isRepeated && terms === undefined) {
+  const jobOptions = isRepeated ? undefined : jobOptionsOf(options, defaults)
+  if (delay === undefined && at === undefined && !isRepeated && jobOptions === undefined) {
     return { id, record: { ...record, key: key === undefined ? null : Buffer.from(key) }, isScheduled: false }
   }
   if (key !== undefined) add(scheduleHeaders.key, key)
-  if (terms !== undefined) add(jobHeaders.terms, JSON.stringify(terms))
-  const unstatedMs = terms !== undefined && at === undefined ? 0 : undefined
+  if (jobOptions !== undefined) add(jobHeaders.jobOptions, JSON.stringify(jobOptions))
+  const unstatedMs = jobOptions !== undefined && at === undefined ? 0 : undefined
   const delayMs = delay === undefined ? unstatedMs : millisecondsOf('delay', notPast(delay), parseDelay)
   if (delayMs !== undefined) add(scheduleHeaders.after, `${delayMs}`)
   if (at !== undefined) add(scheduleHeaders.at, new Date(millisecondsOf('at', at, parseTime)).toISOString())
-  const pendingKey = terms?.unique !== undefined && delayMs === 0 ? immediateKey(id) : Buffer.from(id)
-  return { id, record: { ...record, key: pendingKey }, isScheduled: true, hasTerms: terms !== undefined }
+  const pendingKey = jobOptions?.unique !== undefined && delayMs === 0 ? immediateKey(id) : Buffer.from(id)
+  return { id, record: { ...record, key: pendingKey }, isScheduled: true, hasJobOptions: jobOptions !== undefined }
 }
 
 /** Undefined unless the job is unique or tracked. */
-function termsOf({ id, unique, delay, at }: AddOptions, { topic, track, newId }: Defaults): JobTerms | undefined {
+function jobOptionsOf(
+  { id, unique, delay, at }: AddOptions,
+  { topic, track, newId }: Defaults,
+): JobOptions | undefined {
   if (unique === undefined && track === undefined) return undefined
   if (id !== undefined && Buffer.byteLength(id) > maxJobIdBytes) {
     throw invalid(check('The id of a unique or tracked job', id, false, `at most ${maxJobIdBytes} bytes long`))

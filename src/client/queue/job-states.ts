@@ -1,6 +1,6 @@
 /**
  * The worker's side of unique and tracked jobs: it frees their ids, stores their states, and looks for their cancellation.
- * `foundation/jobs/job-terms.ts` lists the state records.
+ * `foundation/jobs/job-options.ts` lists the state records.
  *
  * A job's end is stored before the job is acknowledged. If the worker dies in between, the job is delivered again, and the next
  * worker finds that it is done. The other order could leave a finished job as running for ever.
@@ -8,9 +8,9 @@
 import { types } from 'node:util'
 import { messageOf } from '../../foundation/base/index.ts'
 import {
-  type JobTerms,
+  type JobOptions,
   jobHeaders,
-  parseJobTerms,
+  parseJobOptions,
   parseRetryMark,
   parseStateValue,
   type StateKind,
@@ -63,18 +63,18 @@ export class JobStates {
   /** Undefined for a job that needs nothing from this worker. */
   of(delivery: Delivery, running: RunningJob): DeliveryState | undefined {
     const { job } = running
-    const text = job.header(jobHeaders.terms)
+    const text = job.header(jobHeaders.jobOptions)
     // A job that was copied to Kafka has no schedule topic there.
-    const terms = text === undefined || delivery.facts === undefined ? undefined : parseJobTerms(text)
-    if (terms?.topic !== job.topic) return undefined
-    const track = terms.track?.group === this.#groupId ? terms.track : undefined
-    if (track === undefined && terms.unique?.until === undefined) return undefined
+    const jobOptions = text === undefined || delivery.facts === undefined ? undefined : parseJobOptions(text)
+    if (jobOptions?.topic !== job.topic) return undefined
+    const track = jobOptions.track?.group === this.#groupId ? jobOptions.track : undefined
+    if (track === undefined && jobOptions.unique?.until === undefined) return undefined
     const store = this.#stores.get(job.topic) ?? {
       records: new StateRecords(this.#shared.cluster, job.topic, { creates: true }),
       isWritable: false,
     }
     this.#stores.set(job.topic, store)
-    return new DeliveryState(this.#shared, store, { ...terms, track }, delivery, running)
+    return new DeliveryState(this.#shared, store, { ...jobOptions, track }, delivery, running)
   }
 
   /** From now on, an end that cannot be stored gives its job back. */
@@ -89,7 +89,7 @@ export class DeliveryState {
   isCancelled = false
   readonly #shared: Shared
   readonly #store: Store
-  #terms: JobTerms
+  #jobOptions: JobOptions
   readonly #delivery: Delivery
   readonly #running: RunningJob
   readonly #queuedAtMs: number
@@ -97,10 +97,10 @@ export class DeliveryState {
   #cancelTimer: Timer | undefined
   #progress: ProgressWriter | undefined
 
-  constructor(shared: Shared, store: Store, terms: JobTerms, delivery: Delivery, running: RunningJob) {
+  constructor(shared: Shared, store: Store, jobOptions: JobOptions, delivery: Delivery, running: RunningJob) {
     this.#shared = shared
     this.#store = store
-    this.#terms = terms
+    this.#jobOptions = jobOptions
     this.#delivery = delivery
     this.#running = running
     const text = running.job.header(jobHeaders.queuedAt) ?? ''
@@ -109,12 +109,12 @@ export class DeliveryState {
   }
 
   get isTracked(): boolean {
-    return this.#terms.track !== undefined
+    return this.#jobOptions.track !== undefined
   }
 
   /** Others depend on its end being stored. */
   get hasStoredEnd(): boolean {
-    return this.isTracked || this.#terms.unique?.until === 'finished'
+    return this.isTracked || this.#jobOptions.unique?.until === 'finished'
   }
 
   /** The position of the job's first record. A retry after a failure adds another. */
@@ -206,7 +206,7 @@ export class DeliveryState {
     const { position } = parseStateValue(done.text)
     if (position === this.#origin || position === jobName(this.#running.job)) return 'done'
     // Another producer has copied the headers of a job that is done. This record is a job of its own, without a state.
-    this.#terms = { ...this.#terms, track: undefined }
+    this.#jobOptions = { ...this.#jobOptions, track: undefined }
     return undefined
   }
 
@@ -269,20 +269,20 @@ export class DeliveryState {
   }
 
   #freeing(moment: 'started' | 'finished' | 'cancelled'): OutgoingRecord[] {
-    const { unique, token } = this.#terms
+    const { unique, token } = this.#jobOptions
     if (unique === undefined || (moment !== 'cancelled' && unique.until !== moment)) return []
     return [freeRecord(this.#running.job.id, token, this.#queuedAtMs + unique.forMs)]
   }
 
   #state(kind: StateKind, fields: object): OutgoingRecord[] {
-    const { track } = this.#terms
+    const { track } = this.#jobOptions
     if (track === undefined) return []
     const value = { attempt: this.#running.job.attempt, progress: this.#progress?.value, ...fields }
     return [stateRecord(this.#nameOf(kind), value, { untilMs: this.#queuedAtMs + track.forMs })]
   }
 
   #nameOf(kind: StateKind): string {
-    return stateName(kind, this.#terms.token)
+    return stateName(kind, this.#jobOptions.token)
   }
 
   /** The work is done whatever the handler has returned. So a result that cannot be stored is left out, and reported. */

@@ -107,8 +107,8 @@ async function open(
     if (closing !== undefined) throw closedError()
   }
   /** The producer keeps the place of a promised record, so the jobs stay in their order. */
-  const checked = ({ id, record, hasTerms }: JobRecord) => {
-    const check = (hasTerms ? ids.prepare() : undefined) ?? watch.maybeCheck()
+  const checked = ({ id, record, hasJobOptions }: JobRecord) => {
+    const check = (hasJobOptions ? ids.prepare() : undefined) ?? watch.maybeCheck()
     const change = changes.get(id)
     if (check === undefined && change === undefined) return record
     // The caller may change the value's bytes during the check.

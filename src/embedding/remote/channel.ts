@@ -60,7 +60,7 @@ export function sendable(record: BrokerRecord): SentRecord {
   return { fields: record, decoded: decodedTextsOf(record) }
 }
 
-export function revived({ fields, decoded }: SentRecord): BrokerRecord {
+export function receivedRecord({ fields, decoded }: SentRecord): BrokerRecord {
   const record = new BrokerRecord(fields.topic, fields.partition, fields)
   if (decoded !== undefined) setDecoded(record, decoded)
   return record

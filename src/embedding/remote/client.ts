@@ -8,7 +8,7 @@ import {
   type HelperAddress,
   host,
   messageReader,
-  revived,
+  receivedRecord,
   type SentRecord,
   type ServerMessage,
   send,
@@ -19,7 +19,7 @@ const connectTimeoutMs = 10_000
 /** The helpers of the broker that `serveHelpers` serves at `address`. */
 export function remoteHelpers(bootstrapServers: string, address: HelperAddress): TestHelpers {
   const forRecords = async (method: keyof HelperBackend, args: unknown[], options: RecordsOptions) =>
-    (await call<SentRecord[]>(address, method, args, options)).map(revived)
+    (await call<SentRecord[]>(address, method, args, options)).map(receivedRecord)
   return testHelpers(bootstrapServers, {
     produce: (topic, records, options) => forRecords('produce', [topic, records], options),
     records: (topic, options) => forRecords('records', [topic], options),
@@ -48,7 +48,7 @@ async function call<Result>(
   const last = deferred<Exclude<ServerMessage, { kind: 'match' }>>()
   const onMessage = async (message: ServerMessage) => {
     if (message.kind !== 'match') return last.resolve(message)
-    send(socket, { kind: 'verdict', id: message.id, matches: Boolean(await where?.(revived(message.record))) })
+    send(socket, { kind: 'verdict', id: message.id, matches: Boolean(await where?.(receivedRecord(message.record))) })
   }
   try {
     socket.start({

@@ -2,7 +2,7 @@
  * jobs: the formats in which clients and brokers describe a job.
  *
  *   schedule-format.ts  the headers of a scheduled record, and the forms of its times
- *   job-terms.ts        the records that a schedule topic keeps for a job with an id
+ *   job-options.ts      the records that a schedule topic keeps for a job with an id
  *   job-changes.ts      the changes of such a job that the topic's leader decides
  *   retry-mark.ts       the header of a record that is retried for one group
  *   job-status.ts       the states that a program sees
@@ -10,15 +10,14 @@
  */
 
 export { type ChangeKind, type ChangeOutcome, changeLimits, countingJob, isDue } from './job-changes.ts'
-export type { CancelOutcome, DiscardResult, JobStatus, RetryResult } from './job-status.ts'
 export {
   immediateKey,
-  type JobTerms,
+  type JobOptions,
   jobIdOfKey,
   lookupLimits,
   maxJobIdBytes,
   ownKeyByte,
-  parseJobTerms,
+  parseJobOptions,
   parseQueuedJob,
   parseStateValue,
   type QueuedJob,
@@ -26,7 +25,9 @@ export {
   severalPartitionsFault,
   stateKey,
   stateName,
-} from './job-terms.ts'
+} from './job-options.ts'
+export type { CancelOutcome, DiscardResult, JobStatus, RetryResult } from './job-status.ts'
+export { type JobWithOptions, jobWithOptionsIn } from './job-with-options.ts'
 export { type Change, type IdChange, type NamedJob, parseChange } from './parse-change.ts'
 export { isForOtherGroup, parseRetryMark, type RetryMark, retryMarkLastByte } from './retry-mark.ts'
 export { rosterWaitMs } from './roster-wait.ts'
@@ -53,4 +54,3 @@ export {
   type StateBatch,
   truncateBatches,
 } from './state-batches.ts'
-export { type TermsJob, termsJobIn } from './terms-job.ts'

@@ -12,9 +12,11 @@
  *
  * A change names its jobs by offset or token, so a request that arrives twice never touches a later job with the same id.
  */
-import type { CancelOutcome } from './job-status.ts'
-import type { JobTerms } from './job-terms.ts'
 
+import type { JobOptions } from './job-options.ts'
+import type { CancelOutcome } from './job-status.ts'
+
+/** These are sent as text. `revive` belongs to the retry of a failed job. */
 export const changeKinds = ['cancel', 'clear', 'forget', 'resume', 'revive', 'due', 'delayed'] as const
 export type ChangeKind = (typeof changeKinds)[number]
 
@@ -31,7 +33,7 @@ interface PendingJob {
   /** -1 if the record has no valid time. */
   readonly dueMs: number
   readonly isOnItsWay: boolean
-  readonly terms: JobTerms | undefined
+  readonly jobOptions: JobOptions | undefined
 }
 
 export function isDue({ dueMs, isOnItsWay }: PendingJob, nowMs: number): boolean {
@@ -45,7 +47,7 @@ export function countingJob<Job extends PendingJob>(
   nowMs: number,
 ): Job | undefined {
   return oldestFirst.findLast((job) => {
-    const { unique } = job.terms ?? {}
+    const { unique } = job.jobOptions ?? {}
     // A hold with `until` may well end before a delayed job is due.
     return !(hold && unique && hold.untilMs > job.dueMs && (unique.until === undefined || isDue(job, nowMs)))
   })

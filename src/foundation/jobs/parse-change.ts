@@ -1,7 +1,7 @@
 /** The changes of `job-changes.ts` as types. On the wire all kinds share one struct, so the broker parses each once. */
 import type { Offset } from '../base/index.ts'
 import { changeKinds } from './job-changes.ts'
-import { type JobTerms, maxJobIdBytes, parseJobTerms } from './job-terms.ts'
+import { type JobOptions, maxJobIdBytes, parseJobOptions } from './job-options.ts'
 
 /** A pending job has its offset, and any other -1. A unique or tracked one has its token. */
 export interface NamedJob {
@@ -15,7 +15,7 @@ export type IdChange = { readonly id: string | null; readonly jobs: readonly Nam
   | { readonly kind: 'cancel'; readonly keptForMs: number }
   | { readonly kind: 'clear'; readonly keptForMs: number; readonly seenMs: number }
   | { readonly kind: 'forget' | 'resume' }
-  | { readonly kind: 'revive'; readonly terms: JobTerms; readonly seenOffset: Offset }
+  | { readonly kind: 'revive'; readonly jobOptions: JobOptions; readonly seenOffset: Offset }
 )
 
 interface ListChange {
@@ -29,12 +29,20 @@ export type Change = IdChange | ListChange
 
 interface WireChange extends Pick<IdChange, 'id' | 'jobs'>, Pick<ListChange, 'seenOffset' | 'seenMs'> {
   readonly kind: string
-  readonly terms: string | null
+  readonly jobOptions: string | null
   readonly keptForMs: number
 }
 
 /** Returns the reason if the change is not valid. */
-export function parseChange({ kind, id, jobs, terms, keptForMs, seenOffset, seenMs }: WireChange): Change | string {
+export function parseChange({
+  kind,
+  id,
+  jobs,
+  jobOptions,
+  keptForMs,
+  seenOffset,
+  seenMs,
+}: WireChange): Change | string {
   if ([id, ...jobs.map(({ token }) => token)].some((text) => Buffer.byteLength(text ?? '') > maxJobIdBytes))
     return `An id or a token may have at most ${maxJobIdBytes} bytes`
   const known = changeKinds.find((each) => each === kind)
@@ -47,9 +55,9 @@ export function parseChange({ kind, id, jobs, terms, keptForMs, seenOffset, seen
     case 'resume':
       return { kind: known, id, jobs }
     case 'revive': {
-      const parsed = parseJobTerms(terms ?? '')
+      const parsed = parseJobOptions(jobOptions ?? '')
       if (parsed === undefined || parsed.token !== jobs[0]?.token) return 'The change revive needs the terms of its job'
-      return { kind: known, id, jobs, terms: parsed, seenOffset }
+      return { kind: known, id, jobs, jobOptions: parsed, seenOffset }
     }
     case 'due':
     case 'delayed':

@@ -2,7 +2,7 @@
  * A failed job is retried by adding it to its topic again, where every group would get it. So the new record has a mark that names
  * the group in which it failed, and Rookery's workers and consumers of other groups pass over it.
  */
-import { parseStateValue } from './job-terms.ts'
+import { parseStateValue } from './job-options.ts'
 import { jobHeaders } from './schedule-format.ts'
 
 /** The JSON in the header `jobHeaders.retry`. */

@@ -34,9 +34,9 @@ export const jobHeaders = {
   /** The scheduler adds these two to a record that has `id`: its due time and the next one, in milliseconds since 1970. */
   dueAt: 'job-due-at',
   nextAt: 'job-next-at',
-  /** `JobTerms` of a unique or tracked job. The name is one that no earlier program has used for a header of its own. */
-  terms: '__rookery.job',
-  /** The scheduler adds it to a record that has `terms`: the time of its delivery, in milliseconds since 1970. */
+  /** `JobOptions` of a unique or tracked job. The name is one that no earlier program has used for a header of its own. */
+  jobOptions: '__rookery.job',
+  /** The scheduler adds it to a record that has `jobOptions`: the time of its delivery, in milliseconds since 1970. */
   queuedAt: '__rookery.job.queued',
   /** `RetryMark` of a record that was added again after it had failed. */
   retry: '__rookery.retry',

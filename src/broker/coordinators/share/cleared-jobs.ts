@@ -1,5 +1,5 @@
 /** Reads the jobs that `clear` has ended, so that its caller can free their ids without downloading them. */
-import { jobHeaders, maxJobIdBytes, termsJobIn } from '../../../foundation/jobs/index.ts'
+import { jobHeaders, jobWithOptionsIn, maxJobIdBytes } from '../../../foundation/jobs/index.ts'
 import type { ClearJobsResponse, KafkaRecord } from '../../../foundation/protocol/index.ts'
 import { BatchReader, headerOf, type ReaderParts } from './job-stats.ts'
 import type { Offsets } from './offset-window.ts'
@@ -30,8 +30,13 @@ export async function readClearedJobs(
       offset = Math.min(rangeEnd, (found?.batch.lastOffset ?? rangeEnd) + 1)
       if (!found?.holdsJobs || first >= offset) continue
       const { codecId, bytes, recordCount } = found.batch
-      const mayHaveTerms = codecId !== 0 || bytes.includes(jobHeaders.terms)
-      const { records, foreignCount } = await reader.recordsOf(found, first, offset, mayHaveTerms ? recordCount : 0)
+      const mayHaveJobOptions = codecId !== 0 || bytes.includes(jobHeaders.jobOptions)
+      const { records, foreignCount } = await reader.recordsOf(
+        found,
+        first,
+        offset,
+        mayHaveJobOptions ? recordCount : 0,
+      )
       const jobs = records.flatMap((record) => clearedJobOf(record, replica.topic, groupId) ?? [])
       for (const job of jobs) step.jobs.push(job)
       step.plainCount += Math.min(offset - first, recordCount) - foreignCount - jobs.length
@@ -43,9 +48,9 @@ export async function readClearedJobs(
 }
 
 function clearedJobOf(record: KafkaRecord, topic: string, groupId: string): ClearedJobs['jobs'][number] | undefined {
-  const job = termsJobIn((name) => headerOf(record, name), topic, groupId)
+  const job = jobWithOptionsIn((name) => headerOf(record, name), topic, groupId)
   // Any producer can write these headers. No hold has a longer name, and a change with one would be refused.
-  if (job === undefined || [job.id, job.terms.token].some((text) => Buffer.byteLength(text) > maxJobIdBytes))
+  if (job === undefined || [job.id, job.jobOptions.token].some((text) => Buffer.byteLength(text) > maxJobIdBytes))
     return undefined
-  return { id: job.id, token: job.terms.token, isTracked: job.terms.track !== undefined }
+  return { id: job.id, token: job.jobOptions.token, isTracked: job.jobOptions.track !== undefined }
 }

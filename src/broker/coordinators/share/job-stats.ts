@@ -1,5 +1,5 @@
 import type { Offset } from '../../../foundation/base/index.ts'
-import { isForOtherGroup, jobHeaders, jobListLimits, parseJobTerms } from '../../../foundation/jobs/index.ts'
+import { isForOtherGroup, jobHeaders, jobListLimits, parseJobOptions } from '../../../foundation/jobs/index.ts'
 import type { Offload, Pacer } from '../../../foundation/platform/index.ts'
 import {
   BatchView,
@@ -88,7 +88,7 @@ export async function jobStatsOf(state: SharePartition, parts: StatsParts): Prom
       const { records, foreignCount } = await reader.recordsOf(found, first, end, budget.maxListed - lists[name].length)
       counts[name] -= foreignCount
       for (const record of records) {
-        const terms = parseJobTerms(headerOf(record, jobHeaders.terms) ?? '')
+        const jobOptions = parseJobOptions(headerOf(record, jobHeaders.jobOptions) ?? '')
         lists[name].push({
           state: name,
           offset: record.offset,
@@ -100,8 +100,10 @@ export async function jobStatsOf(state: SharePartition, parts: StatsParts): Prom
           valueStart: Buffer.from(record.value?.subarray(0, jobListLimits.valueBytes) ?? []),
           runningMs: range.state === 'acquired' ? Math.floor(nowMs - range.acquiredMs) : -1,
           token:
-            terms?.topic === replica.topic && terms.track && (terms.track.group === groupId || isForAnyGroup)
-              ? terms.token
+            jobOptions?.topic === replica.topic &&
+            jobOptions.track &&
+            (jobOptions.track.group === groupId || isForAnyGroup)
+              ? jobOptions.token
               : null,
           isDue: false,
         })

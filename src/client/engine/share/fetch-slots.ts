@@ -16,7 +16,7 @@ export interface FetchGate {
   onAcquired(count: number): void
 }
 
-/** The terms of one ShareFetch. */
+/** The limits of one ShareFetch. */
 export interface FetchGrant {
   /** 0 makes the fetch a watch: it takes no slot, and ends when the broker has records. */
   readonly maxRecords: number

@@ -23,8 +23,8 @@ export const ChangeJobsRequest = request({
       id: optionalText,
       /** The jobs that the caller means. A pending one has its offset, and a unique or tracked one its token. */
       jobs: array({ offset: int64({ default: -1 }), token: optionalText, isTracked: boolean({ default: false }) }),
-      /** For `revive`: the job's `JobTerms`. */
-      terms: optionalText,
+      /** For `revive`: the job's `JobOptions`. */
+      jobOptions: optionalText,
       /** For `cancel`: the time for which the cancellation of a job in the queue is kept. */
       keptForMs: int64({ default: -1 }),
       /** The caller knows the log below this offset, and up to this time of the leader. */

@@ -146,7 +146,7 @@ test('the records of a job that was cancelled while it was delayed expire with i
   await run(brief.add(1, { id: 'later', delay: '1d' }).then(() => brief.cancel('later')))
   await simulation.runFor(10_000)
   const [answer] = await run(askLeaders(cluster, 'workers', [{ topic: 'jobs.scheduled', partition: 0 }], 0))
-  expect(answer!.jobs).toMatchObject({ kept: 0, lastCancelMs: -1 })
+  expect(answer!.jobs).toMatchObject({ stateRecordCount: 0, lastCancelMs: -1 })
 })
 
 test('a worker that passes over a cancelled job shortens its cancellation, and uses none of the rate', async () => {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { decide, type IdRecords } from '../../../../src/broker/schedule/id-changes.ts'
-import { type IdChange, type JobTerms, parseChange } from '../../../../src/foundation/jobs/index.ts'
+import { type IdChange, type JobOptions, parseChange } from '../../../../src/foundation/jobs/index.ts'
 
 const nowMs = 1000
-const termsOf = (token: string): JobTerms => ({
+const termsOf = (token: string): JobOptions => ({
   topic: 'jobs',
   token,
   unique: { forMs: 500 },
@@ -14,7 +14,7 @@ const [jobA, jobB] = [
   { offset: -1, token: 'A', isTracked: true },
   { offset: 7, token: 'B', isTracked: true },
 ]
-const wire = { id: 'a', jobs: [jobA], terms: null, keptForMs: -1, seenOffset: -1, seenMs: -1 }
+const wire = { id: 'a', jobs: [jobA], jobOptions: null, keptForMs: -1, seenOffset: -1, seenMs: -1 }
 
 /** The records of the id "a", in words. A is a job that has reached the queue, and B is a pending one. */
 function recordsOf(words: string): IdRecords {
@@ -24,14 +24,14 @@ function recordsOf(words: string): IdRecords {
   const ends = { isDone: has('done'), isCancelled: has('cancelled'), failedOffset: has('failed') ? 6 : undefined }
   return {
     id: Buffer.from('a'),
-    pending: has('B') ? [{ ...pending, terms: termsOf('B'), content }] : [],
+    pending: has('B') ? [{ ...pending, jobOptions: termsOf('B'), content }] : [],
     queued: has('A') ? keptA : undefined,
     hold: has('held') ? keptA : has('held-by-other') ? { ...keptA, token: 'C' } : undefined,
     states: new Map([['A', { ...ends, isRunning: has('running') }]]),
   }
 }
 
-const revive = { kind: 'revive', terms: JSON.stringify(termsOf('A')), seenOffset: 10 }
+const revive = { kind: 'revive', jobOptions: JSON.stringify(termsOf('A')), seenOffset: 10 }
 
 // The last column has the keys that are written, with a minus for a tombstone. Undefined: the change waits.
 test.for<[records: string, change: Partial<typeof wire> | object, outcomes: string | undefined, written?: string]>([
@@ -75,7 +75,7 @@ test.for([
   [{ kind: 'remove' }, 'A change must be one of'],
   [{ kind: 'cancel', id: 'a'.repeat(2001) }, 'at most 2000 bytes'],
   [{ ...revive, jobs: [jobB] }, 'needs the terms of its job'],
-  [{ ...revive, terms: '{}', jobs: [{ ...jobA, token: '' }] }, 'needs the terms of its job'],
+  [{ ...revive, jobOptions: '{}', jobs: [{ ...jobA, token: '' }] }, 'needs the terms of its job'],
 ] as const)('parseChange refuses invalid change %#', ([fields, reason]) => {
   expect(parseChange({ ...wire, ...fields })).toContain(reason)
 })

@@ -73,7 +73,9 @@ async function hasOnlyPlainJobs(cluster: Cluster, platform: Platform, range: Ran
   const mayGoOn = () => !hasOther && platform.clock.monotonic() < endMs
   await readGently(cluster, platform, mayGoOn() ? [range] : [], {
     take(records) {
-      hasOther ||= records.some((record) => headerOf(record, jobHeaders.terms) ?? headerOf(record, jobHeaders.retry))
+      hasOther ||= records.some(
+        (record) => headerOf(record, jobHeaders.jobOptions) ?? headerOf(record, jobHeaders.retry),
+      )
       plainCount += records.length
     },
     mayGoOn,

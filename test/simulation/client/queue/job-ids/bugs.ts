@@ -11,7 +11,7 @@ import { Claims } from '../../../../../src/client/engine/share/claims.ts'
 import { StateRecords } from '../../../../../src/client/jobs/index.ts'
 import { JobLists } from '../../../../../src/client/queue/job-lists.ts'
 import { DeliveryState } from '../../../../../src/client/queue/job-states.ts'
-import { type Change, type JobTerms, stateKey } from '../../../../../src/foundation/jobs/index.ts'
+import { type Change, type JobOptions, stateKey } from '../../../../../src/foundation/jobs/index.ts'
 import { AbortedRanges } from '../../../../../src/storage/log/index.ts'
 import { replacing, together } from '../../../simulator/cluster/replacing.ts'
 import type { PlantedBug } from '../../../simulator/series.ts'
@@ -23,9 +23,9 @@ const without = (changed: object) => () =>
 const changing = (vary: (change: Change) => Change) => () =>
   replacing(ChangeRequests, 'ask', (ask, [changes, check]) => ask(changes.map(vary), check))
 
-const reviving = (vary: (terms: JobTerms) => Partial<JobTerms>) =>
+const reviving = (vary: (terms: JobOptions) => Partial<JobOptions>) =>
   changing((change) =>
-    change.kind === 'revive' ? { ...change, terms: { ...change.terms, ...vary(change.terms) } } : change,
+    change.kind === 'revive' ? { ...change, jobOptions: { ...change.jobOptions, ...vary(change.jobOptions) } } : change,
   )
 
 /** The leader names the jobs that wait, and ends them only when their ids have been freed. */

@@ -1,7 +1,7 @@
 /**
  * The format of jobs that are addressed by their id, shared by the broker, the queue and the command.
  *
- * Such a job has its terms in a header, and goes through the schedule topic. Everything that is known about it later is in
+ * Such a job has its options in a header, and goes through the schedule topic. Everything that is known about it later is in
  * state records of that topic. One id may be used for many jobs, so each job also has a token of its own.
  *
  * | State record    | Writer     | Says                                                                     |
@@ -24,8 +24,8 @@
 
 import { isObject, maxDelayMs } from '../base/index.ts'
 
-/** The JSON in the header `jobHeaders.terms`. */
-export interface JobTerms {
+/** The JSON in the header `jobHeaders.jobOptions`. */
+export interface JobOptions {
   /** The queue. A copy of the job in another topic, such as a dead letter, is an ordinary record there. */
   readonly topic: string
   readonly token: string
@@ -54,8 +54,8 @@ const maxTokenLength = 100
 /** The first byte of the queue's own keys. UTF-8 never contains it, so no job's id is such a key. */
 export const ownKeyByte = 0xff
 
-/** Undefined unless `text` has valid terms. */
-export function parseJobTerms(text: string): JobTerms | undefined {
+/** Undefined unless `text` has valid options. */
+export function parseJobOptions(text: string): JobOptions | undefined {
   const { topic, token, unique, track } = parseStateValue(text)
   const hasDuration = (part: unknown): part is Record<string, unknown> =>
     isObject(part) && Number.isInteger(part.forMs) && Number(part.forMs) > 0 && Number(part.forMs) <= maxDelayMs
@@ -65,7 +65,7 @@ export function parseJobTerms(text: string): JobTerms | undefined {
     (unique === undefined ||
       (hasDuration(unique) && [undefined, 'started', 'finished'].includes(unique.until as string))) &&
     (track === undefined || (hasDuration(track) && typeof track.group === 'string'))
-  return isValid ? ({ topic, token, unique, track } as JobTerms) : undefined
+  return isValid ? ({ topic, token, unique, track } as JobOptions) : undefined
 }
 
 /** Undefined for a value that the scheduler has not written. */

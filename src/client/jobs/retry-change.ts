@@ -8,33 +8,42 @@
  * from its hold, and a discard frees it.
  */
 import { RookeryError, UsageError } from '../../foundation/base/index.ts'
-import { stateName, type TermsJob, termsJobIn } from '../../foundation/jobs/index.ts'
+import { type JobWithOptions, jobWithOptionsIn, stateName } from '../../foundation/jobs/index.ts'
 import type { FetchedRecord } from '../engine/index.ts'
 import type { FailedJob } from './failed-jobs.ts'
 import type { JobChange } from './leader-changes.ts'
 import { headerOf } from './queue-records.ts'
 import { freeRecord, hasNoStateRecords, type StateRecords, stateRecord } from './state-records.ts'
 
-export function termsJobOf(record: FetchedRecord, topic: string, groupId: string | null): TermsJob | undefined {
-  return termsJobIn((name) => headerOf(record, name), topic, groupId)
+export function jobWithOptionsOf(
+  record: FetchedRecord,
+  topic: string,
+  groupId: string | null,
+): JobWithOptions | undefined {
+  return jobWithOptionsIn((name) => headerOf(record, name), topic, groupId)
 }
 
 /** Each try after the first needs another change of the id in between. */
-const maxRevivalTries = 10
+const maxRetryChanges = 10
 
 /**
  * Resolves with the broker's time, from which the job's hold and state now count, or with the reason why the job must stay on
  * the list. Undefined if it is to be retried as a plain job.
  */
-export async function reviveJob(
+export async function beginRetry(
   records: StateRecords,
-  { id, terms }: TermsJob,
+  { id, jobOptions }: JobWithOptions,
 ): Promise<number | RookeryError | undefined> {
-  const change = { kind: 'revive', id, jobs: [{ token: terms.token }], terms: JSON.stringify(terms) } as const
+  const change = {
+    kind: 'revive',
+    id,
+    jobs: [{ token: jobOptions.token }],
+    jobOptions: JSON.stringify(jobOptions),
+  } as const
   try {
     // The first request learns the end of the log, unless the id has no records.
     let changed = await records.changes.ask(change)
-    for (let tries = 1; changed.outcomes[0] === 'gone' && tries < maxRevivalTries; tries++)
+    for (let tries = 1; changed.outcomes[0] === 'gone' && tries < maxRetryChanges; tries++)
       changed = await records.changes.ask({ ...change, seenOffset: changed.endOffset })
     const [outcome] = changed.outcomes
     if (outcome === 'gone') return new UsageError(`Other calls keep changing the id ${id}. Retry this job again later`)
@@ -48,12 +57,12 @@ export async function reviveJob(
 }
 
 /** Stores the failure again, as a worker would, for a job that could not be added after all. If this fails, it reads as waiting. */
-export async function undoRevival(
+export async function undoRetry(
   records: StateRecords,
   job: FailedJob,
-  { id, terms, queuedAtMs }: TermsJob,
+  { id, jobOptions, queuedAtMs }: JobWithOptions,
 ): Promise<void> {
-  const { token, unique, track } = terms
+  const { token, unique, track } = jobOptions
   const failure = { attempt: job.deliveryCount, error: job.error }
   const written = [
     ...(unique?.until ? [freeRecord(id, token, queuedAtMs + unique.forMs)] : []),
@@ -68,10 +77,10 @@ export async function undoRevival(
  */
 export function releaseJob(
   records: StateRecords,
-  { id, terms }: TermsJob,
+  { id, jobOptions }: JobWithOptions,
   how: Partial<Pick<JobChange, 'kind' | 'seenMs'>> = {},
 ) {
-  return releaseToken(records, { id, token: terms.token, isTracked: terms.track !== undefined }, how)
+  return releaseToken(records, { id, token: jobOptions.token, isTracked: jobOptions.track !== undefined }, how)
 }
 
 /** `releaseJob` for a job whose record the caller has not read. */
