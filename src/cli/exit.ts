@@ -7,7 +7,7 @@ export { UsageError } from '../foundation/base/index.ts'
 export const exitCodes = {
   ok: 0,
   /** Something failed. */
-  fault: 1,
+  error: 1,
   /** Settings or arguments can't be used: nothing was tried. */
   usage: 2,
 } as const

@@ -36,7 +36,7 @@ import { endWithReader, note } from './terminal/output.ts'
  *     declarations/  arguments, options and help texts, one file for each family of commands
  *     commands/      the implementations
  *     connection/    where and how a command connects: --command-config, profiles, TLS and logins
- *     terminal/      input and output: tables, JSON lines, prompts, help, and a sentence for each fault
+ *     terminal/      input and output: tables, JSON lines, prompts, help, and a sentence for each error
  *     process/       libuv's pool, the garbage collector and nohup
  *     local-files/   settings files, files with passwords, and the owner of a node's directories
  *     records/       records as text and JSON, both ways
@@ -86,7 +86,7 @@ export async function run(args: readonly string[]): Promise<void> {
       return
     }
     // Loaded late, because it imports the errors of every part.
-    const { reportOf } = await import('./terminal/fault-report.ts')
+    const { reportOf } = await import('./terminal/error-report.ts')
     const { exitCode, text } = reportOf(error)
     note(`rookery: ${text}`)
     process.exitCode = exitCode

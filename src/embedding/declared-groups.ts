@@ -21,8 +21,8 @@ export function groupRequests(groups: GroupDeclarations | undefined, values: Bro
   const problems: ConfigProblem[] = []
   const requests = Object.entries(groups).map(([groupId, settings]): AlterConfigRequest => {
     const changes = new Map(Object.entries(settings).map(([key, value]) => [key, String(value)]))
-    const fault = validateGroupOverrides(changes, new Map(), values)
-    if (fault !== undefined) problems.push({ key: undefined, message: `groups: ${groupId}: ${fault.message}` })
+    const problem = validateGroupOverrides(changes, new Map(), values)
+    if (problem !== undefined) problems.push({ key: undefined, message: `groups: ${groupId}: ${problem.message}` })
     return { resourceType: 'group', resourceName: groupId, changes, replaces: false }
   })
   if (problems.length > 0) throw new ConfigError(problems)

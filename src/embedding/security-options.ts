@@ -56,18 +56,18 @@ export type AllowedOperation =
 export const ruleResources = ['topic', 'group', 'transactionalId', 'cluster'] as const
 
 /** Messages never quote a password or a key. */
-export function* securityFaults(security: SecurityOptions): Generator<string> {
+export function* securityProblems(security: SecurityOptions): Generator<string> {
   if (!(yield* checkNames('security', security, ['tls', 'users', 'unsignedTokens', 'allow']))) return
   const { tls, users, unsignedTokens = false, allow = [] } = security
   if (typeof unsignedTokens !== 'boolean') yield 'security.unsignedTokens: expected true or false'
-  if (tls !== undefined && tls !== 'self-signed') yield* tlsFaults(tls)
-  if (users !== undefined) yield* userFaults(users)
+  if (tls !== undefined && tls !== 'self-signed') yield* tlsProblems(tls)
+  if (users !== undefined) yield* userProblems(users)
   if (!Array.isArray(allow)) return yield 'security.allow: expected a list of { user, topic, operations }'
   const hasCertificateUsers =
     users === undefined && typeof tls === 'object' && (tls?.clientCertificates ?? 'none') !== 'none'
   const known = isObject(users) ? Object.keys(users) : ['ANONYMOUS']
   for (const [index, rule] of allow.entries()) {
-    yield* ruleFaults(
+    yield* ruleProblems(
       `security.allow[${index}]`,
       rule,
       hasCertificateUsers || unsignedTokens ? undefined : [...known, '*'],
@@ -75,7 +75,7 @@ export function* securityFaults(security: SecurityOptions): Generator<string> {
   }
 }
 
-function* tlsFaults(tls: TlsOptions): Generator<string> {
+function* tlsProblems(tls: TlsOptions): Generator<string> {
   if (!isObject(tls)) return yield "security.tls: expected 'self-signed' or { certificate, key }"
   if (!(yield* checkNames('security.tls', tls, ['certificate', 'key', 'certificateAuthority', 'clientCertificates'])))
     return
@@ -91,7 +91,7 @@ function* tlsFaults(tls: TlsOptions): Generator<string> {
   }
 }
 
-function* userFaults(users: NonNullable<SecurityOptions['users']>): Generator<string> {
+function* userProblems(users: NonNullable<SecurityOptions['users']>): Generator<string> {
   if (!isObject(users) || Object.keys(users).length === 0 || '' in users) {
     return yield "security.users: expected passwords by name, such as { app: 'secret' }"
   }
@@ -106,7 +106,7 @@ function* userFaults(users: NonNullable<SecurityOptions['users']>): Generator<st
 }
 
 /** `users` is undefined if any name is possible. */
-function* ruleFaults(location: string, rule: AllowRule, users: readonly string[] | undefined): Generator<string> {
+function* ruleProblems(location: string, rule: AllowRule, users: readonly string[] | undefined): Generator<string> {
   if (!(yield* checkNames(location, rule, ['user', ...ruleResources, 'operations']))) return
   const { user, operations } = rule
   if (!isText(user)) yield `${location}.user: expected a name or *`

@@ -163,9 +163,9 @@ export function transactionErrorCode(
 }
 
 /** The error code for an exception. */
-export function errorCodeOfFault(fault: unknown): ErrorCode {
+export function errorCodeOfThrown(error: unknown): ErrorCode {
   // No controller answered in time: the same request may succeed later, and may also have been carried out.
-  return fault instanceof CoordinationError ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.UNKNOWN_SERVER_ERROR
+  return error instanceof CoordinationError ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.UNKNOWN_SERVER_ERROR
 }
 
 /** A sentence for a response that has room for one. */

@@ -15,7 +15,7 @@ interface AskedVoter {
 }
 
 /** The reason why a voter request is invalid for this cluster, if any. A request without a cluster id matches every cluster. */
-export function voterFault(
+export function voterProblem(
   { clusterId, voterId, voterDirectoryId }: AskedVoter,
   own: string,
 ): VoterResponse | undefined {

@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { hostNameOf, isForeignName, otherSiteFault } from '../../foundation/network/index.ts'
+import { hostNameOf, isForeignName, otherSiteProblem } from '../../foundation/network/index.ts'
 import type { Clock } from '../../foundation/platform/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
 import { type Reply, textReply } from './route.ts'
@@ -91,8 +91,8 @@ export class Guard {
     const reason = area === 'metrics' ? undefined : this.offReason
     if (reason !== undefined) return textReply(403, `The console is off: ${reason}`)
     // Behind a proxy that replaces Host, the page must load to show why its calls are refused.
-    const fault = area === 'files' ? undefined : otherSiteFault(visitor.headers)
-    if (fault !== undefined) return textReply(403, fault)
+    const problem = area === 'files' ? undefined : otherSiteProblem(visitor.headers)
+    if (problem !== undefined) return textReply(403, problem)
     if (visitor.knowsSecret) return undefined
     const { password, metricsPassword, sessions } = this.#options
     const needsPassword = area === 'metrics' || (area === 'console' && !sessions.has(visitor.headers))

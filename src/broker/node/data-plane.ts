@@ -239,7 +239,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   })
   const { maxConnections } = options
   const { dispatcher, listeners } = parts.serve({ services }, { maxConnections, threads: threads.listeners })
-  // After a fault, requests that wait for other nodes are never answered, so there is nothing to drain.
+  // After an error, requests that wait for other nodes are never answered, so there is nothing to drain.
   addStop(() => listeners.close({ drain: !options.hasFailed() }))
   await threads.openDataPlanes(dispatcher, parts.scheduler)
   instruments.load = load

@@ -146,7 +146,7 @@ export interface RunningNode extends NodeView {
   readonly admin: Admin
   /** The active controller, as far as this node knows; null: none. */
   readonly controllerId: BrokerId | null
-  /** Settles when the node has to end because of a fault (rejects), or was stopped (resolves). */
+  /** Settles when the node has to end because of an error (rejects), or was stopped (resolves). */
   readonly ended: Promise<void>
   /**
    * Hands leaderships over, answers what is under way, closes every log cleanly. Harmless when called again. Set

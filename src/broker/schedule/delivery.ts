@@ -43,8 +43,8 @@ export interface DeliveryContext {
 export function deliveryOf(due: DueRecord, content: RecordContent, context: DeliveryContext): Delivery | string {
   const { target, config, nowMs } = context
   const bare = bareRecordOf(content, nowMs)
-  const fault = targetFaultOf(bare, target)
-  if (fault !== undefined) return fault
+  const problem = targetProblemOf(bare, target)
+  if (problem !== undefined) return problem
   const { key } = bare
   const nextMs = nextOccurrenceMs(content, context)
   const jobOptions = jobOptionsOf(content.headers)
@@ -75,7 +75,7 @@ export function bareRecordOf({ value, headers }: RecordContent, nowMs: number) {
 }
 
 /** The reason why the target's settings refuse a record, if they do. */
-export function targetFaultOf(
+export function targetProblemOf(
   bare: RecordInput,
   { topic, config }: Pick<Target, 'topic' | 'config'>,
 ): string | undefined {

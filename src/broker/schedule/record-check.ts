@@ -3,7 +3,7 @@ import { jobHeaders, ownKeyByte, scheduleHeaders } from '../../foundation/jobs/i
 import type { HeapBudget, HeapClient, Pacer } from '../../foundation/platform/index.ts'
 import type { KafkaRecord } from '../../foundation/protocol/index.ts'
 import type { Refused } from '../../storage/log/index.ts'
-import { bareRecordOf, targetFaultOf } from './delivery.ts'
+import { bareRecordOf, targetProblemOf } from './delivery.ts'
 import { dueTimeOf, expiryOf, headerText, jobOptionsOf } from './due-time.ts'
 import { idOf } from './id-table.ts'
 import { roleOfStateRecord } from './job-room.ts'
@@ -33,7 +33,7 @@ interface CheckOptions {
   /** Without one, the memory budget is not asked. */
   readonly client: HeapClient | undefined
   /** The reason why the topic can have no state records, and no unique or tracked jobs, if there is one. */
-  readonly stateRecordFault: () => string | undefined
+  readonly stateRecordProblem: () => string | undefined
   readonly target: () => Pick<Target, 'topic' | 'config'>
 }
 
@@ -85,7 +85,11 @@ export async function refusalOfRecords(
     const expiry = due.ok ? undefined : expiryOf(record)
     const time = expiry ?? due
     const hasJobOptions = due.ok && headerText(record.headers, jobHeaders.jobOptions) !== undefined
-    const message = time.ok ? (hasJobOptions ? jobOptionsFaultOf(record, options) : repeatFaultOf(record)) : time.error
+    const message = time.ok
+      ? hasJobOptions
+        ? jobOptionsProblemOf(record, options)
+        : repeatProblemOf(record)
+      : time.error
     if (message !== undefined && recordErrors.push({ batchIndex, message }) === maxRecordErrors) break
     added.hasJobOptions ||= hasJobOptions
     added.hasStateRecords ||= expiry !== undefined
@@ -99,25 +103,25 @@ export async function refusalOfRecords(
   }
   const [first] = recordErrors
   if (first !== undefined) return { ok: false, reason: 'invalid-record', message: first.message, recordErrors }
-  const stateRecordFault = added.hasStateRecords || added.hasJobOptions ? options.stateRecordFault() : undefined
-  const message = stateRecordFault ?? lackOfStateRoom(added, capacity) ?? lackOfRoom(added, options)
+  const stateRecordProblem = added.hasStateRecords || added.hasJobOptions ? options.stateRecordProblem() : undefined
+  const message = stateRecordProblem ?? lackOfStateRoom(added, capacity) ?? lackOfRoom(added, options)
   return message === undefined ? undefined : { ok: false, reason: 'policy-violation', message }
 }
 
-function repeatFaultOf({ headers }: KafkaRecord): string | undefined {
+function repeatProblemOf({ headers }: KafkaRecord): string | undefined {
   const expression = headerText(headers, scheduleHeaders.repeat)
   return expression === undefined ? undefined : ambiguityOf(expression)
 }
 
 /** A plain job that its topic refuses fails at once. So must this one, or its caller would wait for it for ever. */
-function jobOptionsFaultOf(record: KafkaRecord, { target }: CheckOptions): string | undefined {
+function jobOptionsProblemOf(record: KafkaRecord, { target }: CheckOptions): string | undefined {
   const name = jobHeaders.jobOptions
   if (jobOptionsOf(record.headers) === undefined)
     return `The header ${name} is invalid; expected one that rookery/queue has written`
   if (headerText(record.headers, scheduleHeaders.repeat) !== undefined) {
     return `A repeated job cannot be unique or tracked; expected no header ${name}`
   }
-  return targetFaultOf(bareRecordOf(record, record.timestamp), target())
+  return targetProblemOf(bareRecordOf(record, record.timestamp), target())
 }
 
 /**

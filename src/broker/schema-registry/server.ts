@@ -6,7 +6,7 @@ import {
   isFromReboundPage,
   type LoopClient,
   limitConnections,
-  otherSiteFault,
+  otherSiteProblem,
   type WorkKind,
 } from '../../foundation/network/index.ts'
 import type { Socket, Timer } from '../../foundation/platform/index.ts'
@@ -170,8 +170,8 @@ export class RegistryServer {
 
   async #call(request: IncomingMessage, stream: SocketStream, client: LoopClient): Promise<unknown> {
     const { headers, url = '', method = '' } = request
-    const fault = otherSiteFault(headers)
-    if (fault !== undefined) throw new RegistryError('forbidden', fault)
+    const problem = otherSiteProblem(headers)
+    if (problem !== undefined) throw new RegistryError('forbidden', problem)
     const { localPort } = stream.socket
     if (this.#isOpenOnLoopback && isFromReboundPage(headers, localPort)) {
       const expected = `without logins, a browser must use localhost or an IP address. A reverse proxy may use any name, on a port other than ${localPort}`

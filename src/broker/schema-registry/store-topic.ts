@@ -1,5 +1,5 @@
-import { type Cluster, expectNoError, isPermissionFault } from '../../client/engine/index.ts'
-import { conditionalAppendFault, type PartitionImage, type TopicImage } from '../../control-plane/metadata/index.ts'
+import { type Cluster, expectNoError, isPermissionError } from '../../client/engine/index.ts'
+import { conditionalAppendProblem, type PartitionImage, type TopicImage } from '../../control-plane/metadata/index.ts'
 import { type BrokerId, messageOf } from '../../foundation/base/index.ts'
 import { isSchemaStore, schemaStoreSettings, schemasTopic } from '../../foundation/config/index.ts'
 import { apis } from '../../foundation/protocol/index.ts'
@@ -25,7 +25,7 @@ export async function prepareTopic(host: SchemaRegistryHost): Promise<TopicImage
     const message = `Topic ${schemasTopic} has ${topic.partitions.length} partitions, but the registry needs 1: ${remedy}`
     throw new RegistryError('store-failed', message)
   }
-  if (isSchemaStore(image.configs.of('topic', schemasTopic)) || conditionalAppendFault(image)) return topic
+  if (isSchemaStore(image.configs.of('topic', schemasTopic)) || conditionalAppendProblem(image)) return topic
   const changes = new Map(schemaStoreSettings)
   const [result] = await (topic === undefined
     ? admin.createTopics([creation(host)], timeLimit)
@@ -84,7 +84,7 @@ export async function confirmLeader(
   const leaderEpoch = await Promise.any(asked).catch(({ errors: [error] }: AggregateError) => {
     client.forgetTopics() // the followers' addresses come with the topic's metadata
     if (followers.length === 0 && successors.every(wasStopped)) return partition.leaderEpoch
-    throw isPermissionFault(error) ? error : new TransientError(`No follower confirms the leader: ${messageOf(error)}`)
+    throw isPermissionError(error) ? error : new TransientError(`No follower confirms the leader: ${messageOf(error)}`)
   })
   if (leaderEpoch > partition.leaderEpoch) throw new TransientError("This broker's metadata is behind")
 }

@@ -3,12 +3,12 @@ import {
   appendIfEndsAt,
   Cluster,
   Fetcher,
-  isPermissionFault,
+  isPermissionError,
   latest,
   listOffsets,
   RequestRefusedError,
 } from '../../client/engine/index.ts'
-import { conditionalAppendFault } from '../../control-plane/metadata/index.ts'
+import { conditionalAppendProblem } from '../../control-plane/metadata/index.ts'
 import { partitionName, RookeryError, type Uuid, unlessAborted } from '../../foundation/base/index.ts'
 import { isUnpromotedCopy, schemasTopic } from '../../foundation/config/index.ts'
 import { type HeapAccount, HeapTooSmallError, pause } from '../../foundation/platform/index.ts'
@@ -120,8 +120,8 @@ export class SchemaStore {
       const message = `The registry is read-only until \`rookery mirror promote\`: ${schemasTopic} is a copy from another cluster`
       throw new RegistryError('not-permitted', message)
     }
-    const fault = conditionalAppendFault(image)
-    if (fault !== undefined) throw new RegistryError('store-failed', `The registry is read-only. ${fault}`)
+    const problem = conditionalAppendProblem(image)
+    if (problem !== undefined) throw new RegistryError('store-failed', `The registry is read-only. ${problem}`)
     const sent: SentBatch[] = []
     let stored: Decision<T> | undefined
     const attempt = async (signal: AbortSignal): Promise<T> => {
@@ -329,7 +329,7 @@ class WriteConflict extends TransientError {}
 /** Throws unless another attempt may succeed. */
 function transientReasonOf(error: unknown): string {
   if (error instanceof RequestRefusedError && !error.retriable) {
-    const advice = isPermissionFault(error as unknown)
+    const advice = isPermissionError(error as unknown)
       ? `. The brokers' user needs Read and Write on ${schemasTopic}`
       : ''
     throw new RegistryError('store-failed', `${error.message}${advice}`)

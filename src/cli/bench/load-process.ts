@@ -3,7 +3,7 @@ import { fork } from 'node:child_process'
 import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import { BenchError, Load, type LoadHandle, type LoadSpec } from '../../operations/bench/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
-import { reportOf } from '../terminal/fault-report.ts'
+import { reportOf } from '../terminal/error-report.ts'
 
 type Call =
   | { readonly method: 'open'; readonly target: ClusterCommandOptions; readonly spec: LoadSpec }

@@ -153,7 +153,7 @@ export async function runPlan(cluster: Cluster, { moves }: MovePlan, options: Mo
     if (moves.length > 0) note(`${counted(doneMoves, 'partition')} changed`)
     if (skipped.length === 0) return true
     note(`rookery: Skipped ${someOf(skipped)}, whose replicas changed after the plan was made. Run the command again`)
-    process.exitCode = exitCodes.fault
+    process.exitCode = exitCodes.error
     return false
   } finally {
     progress.clear()

@@ -5,7 +5,7 @@ import { agreed, confirmed, note } from '../terminal/output.ts'
 
 /**
  * Prints the warnings, and asks at a terminal. Without one the command goes on, as scripts expect, unless records would be lost.
- * It also goes on if the cluster does not answer `findWarnings`: the user may lack a permission, and the command reports other faults itself.
+ * It also goes on if the cluster does not answer `findWarnings`: the user may lack a permission, and the command reports other errors itself.
  */
 export async function confirmedDespite(
   findWarnings: () => Promise<readonly ChangeWarning[]>,

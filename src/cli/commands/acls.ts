@@ -101,7 +101,7 @@ export async function remove(options: AclOptions): Promise<void> {
     await cluster.tryConfirmView([])
     const found = await listAcls(cluster, filters)
     if (found.length === 0) {
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
       return note('rookery: No ACL matches. `rookery acls list` shows all ACLs')
     }
     if (!options.yes && !(await confirmed(`${aclTable(found)}Delete ${counted(found.length, 'ACL')}?`))) return

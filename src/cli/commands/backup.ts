@@ -47,7 +47,7 @@ export async function create(topics: readonly string[], options: CreateOptions):
       )
     if (result.expiryError !== null) note(`Old objects were not deleted. ${result.expiryError}`)
     const hasLoss = result.lostPartitions.some(({ mayBePurged }) => !mayBePurged)
-    if (follow !== true && (failed > 0 || hasLoss || result.expiryError !== null)) process.exitCode = exitCodes.fault
+    if (follow !== true && (failed > 0 || hasLoss || result.expiryError !== null)) process.exitCode = exitCodes.error
     return write(`${options.json === true ? printableJson(result) : text}\n`)
   }
   await withPrivateStore(options.to, options, (store) =>
@@ -94,7 +94,7 @@ export async function verify(topics: readonly string[], options: ReadOptions): P
   await show(options, found, () =>
     linesOf([...found.leftOut, ...found.problems, summary, ...(found.problems.length > 0 ? [advice] : [])]),
   )
-  if (found.problems.length > 0) process.exitCode = exitCodes.fault
+  if (found.problems.length > 0) process.exitCode = exitCodes.error
 }
 
 export interface RestoreOptions extends ReadOptions, ClusterCommandOptions {

@@ -52,5 +52,5 @@ export async function clients(options: ClientsOptions): Promise<void> {
   if (omittedClientCount > 0)
     note(`Not shown: ${counted(omittedClientCount, 'row')} with less load. --max sets the number`)
   for (const problem of load.problems) note(`rookery: ${problem}`)
-  if (load.problems.length > 0) process.exitCode = exitCodes.fault
+  if (load.problems.length > 0) process.exitCode = exitCodes.error
 }

@@ -28,12 +28,12 @@ export async function cluster(options: ClusterOptions): Promise<void> {
     }
     if (problems.length === 0) return
     note(`rookery: ${problems.join('; ')}`)
-    process.exitCode = exitCodes.fault
+    process.exitCode = exitCodes.error
   })
 }
 
 function problemsOf({ nodes, downNodes, fullNodes, nodesWithoutVote, partitions }: ClusterDescription): string[] {
-  const unreachable = nodes.filter(({ id, fault }) => fault !== null && !downNodes.includes(id))
+  const unreachable = nodes.filter(({ id, fault: problem }) => problem !== null && !downNodes.includes(id))
   const inState = (state: string, { length }: readonly unknown[]) =>
     length === 0 ? [] : [`${counted(length, 'partition')} ${length === 1 ? 'is' : 'are'} ${state}`]
   return [
@@ -88,8 +88,8 @@ function nodesText(nodes: readonly NodeDescription[]): string {
     ],
     nodes,
   )
-  const faults = nodes.filter(({ fault }) => fault !== null)
-  return nodeTable + faults.map(({ id, fault }) => `Node ${id}: ${printable(fault ?? '')}\n`).join('')
+  const problems = nodes.filter(({ fault: problem }) => problem !== null)
+  return nodeTable + problems.map(({ id, fault: problem }) => `Node ${id}: ${printable(problem ?? '')}\n`).join('')
 }
 
 function partitionsText({ partitions: health }: ClusterDescription): string {

@@ -1,4 +1,4 @@
-import { Cluster, connectionFaultText } from '../../client/engine/index.ts'
+import { Cluster, connectionErrorText } from '../../client/engine/index.ts'
 import { targetOf } from '../connection/client-settings.ts'
 import type { ClusterCommandOptions } from '../connection/connect.ts'
 import {
@@ -48,7 +48,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     try {
       found = await run()
     } catch (error) {
-      found = [fail(name, connectionFaultText(error), 'This check could not be run')]
+      found = [fail(name, connectionErrorText(error), 'This check could not be run')]
     }
     findings.push(...found)
     if (options.json !== true) for (const each of found) await write(`${lineOf(each)}\n`)
@@ -98,7 +98,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     }
   }
   if (options.json === true) await write(`${printableJson(findings, 2)}\n`)
-  if (findings.some(({ status }) => status === 'fail')) process.exitCode = exitCodes.fault
+  if (findings.some(({ status }) => status === 'fail')) process.exitCode = exitCodes.error
 }
 
 const colors = { ok: 32, warn: 33, fail: 31 } as const

@@ -55,7 +55,7 @@ export async function describe(ids: readonly string[], options: GroupsOptions): 
       if (group.state !== 'Dead' || group.offsets.length > 0) groups.push(group)
       else {
         note(`rookery: There is no group ${id}`)
-        process.exitCode = exitCodes.fault
+        process.exitCode = exitCodes.error
       }
     }
     // Loaded only here, because it needs the broker's codec of group records.
@@ -92,7 +92,7 @@ export async function remove(ids: readonly string[], options: DeleteOptions): Pr
         if (!(error instanceof RequestRefusedError)) throw error
         deleted.push({ groupId, error: error.message })
         note(`rookery: ${printable(error.message)}`)
-        process.exitCode = exitCodes.fault
+        process.exitCode = exitCodes.error
       }
     }
     const done = deleted.filter(({ error }) => error === undefined)

@@ -22,7 +22,7 @@ export async function health(options: HealthOptions): Promise<void> {
     await sleep(retryMs)
     response = await askHealth(options)
   }
-  if (!response.ok) process.exitCode = exitCodes.fault
+  if (!response.ok) process.exitCode = exitCodes.error
   await show(options, response, () => `${response.ok ? 'ok' : response.problems.join('\n')}\n`)
   if (options.json !== true) for (const warning of response.warnings) note(`Warning: ${warning}`)
 }

@@ -62,7 +62,7 @@ export async function importZooKeeper(groupId: string, options: ImportOptions): 
       if (newOffset > zookeeperOffset) note(`rookery: ${topic}-${partition} has no records before offset ${newOffset}`)
     }
     for (const { topic, partition, reason } of skipped) note(`rookery: Skipped ${topic}-${partition}: ${reason}`)
-    if (skipped.length > 0) process.exitCode = exitCodes.fault
+    if (skipped.length > 0) process.exitCode = exitCodes.error
     if (active !== undefined) note(`rookery: ${active}`)
     if (!isExecuted) note('Nothing was changed; --execute sets these offsets')
   })

@@ -58,7 +58,7 @@ export async function repair(path: string, options: RepairOptions): Promise<void
         'that have no other replica: start it, and it copies the others',
     )
   }
-  if (plan.partitions.some(({ action }) => action === 'none')) process.exitCode = exitCodes.fault
+  if (plan.partitions.some(({ action }) => action === 'none')) process.exitCode = exitCodes.error
 }
 
 const transactionTexts = {

@@ -87,7 +87,7 @@ async function dumpOne(
   })
   for await (const each of dumped) {
     // A batch that a running broker is still writing is not damage.
-    if (isDamaged(each) && !(isMoving && each.kind === 'rest')) process.exitCode = exitCodes.fault
+    if (isDamaged(each) && !(isMoving && each.kind === 'rest')) process.exitCode = exitCodes.error
     if (options.json === true) for (const line of jsonLines(each, partition)) await output.add(line)
     else {
       if (each.file !== file) await output.add(`${file === '' ? '' : '\n'}${printable(each.file)}\n${batchTitle}`)
@@ -144,7 +144,7 @@ export async function verify(path: string, options: VerifyOptions): Promise<void
   progress.clear()
   const result = { path: log.path, inUseBy: holder ?? null, ...findings.counts, faults: findings.faultCount }
   await show(options, { ...result, findings: findings.all }, () => reportText(findings))
-  if (findings.faultCount > 0) process.exitCode = exitCodes.fault
+  if (findings.faultCount > 0) process.exitCode = exitCodes.error
 }
 
 /** Warns if a process holds the directory and may be writing. Returns that holder. */

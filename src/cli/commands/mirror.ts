@@ -79,7 +79,7 @@ function withMirror<T>(
 export async function check(topics: readonly string[], options: SourceOptions): Promise<void> {
   const found = await withClusters(options, (clusters) => checkMove(clusters, topics))
   await show(options, found, () => checkText(found))
-  if (found.findings.some(isProblem)) process.exitCode = exitCodes.fault
+  if (found.findings.some(isProblem)) process.exitCode = exitCodes.error
 }
 
 export async function run(topics: readonly string[], options: RunOptions): Promise<void> {
@@ -112,7 +112,7 @@ export async function status(topics: readonly string[], options: StatusOptions):
   const { maxLag = Number.POSITIVE_INFINITY } = options
   const isLate = ({ lag, state }: (typeof found.topics)[number]) =>
     state !== 'deleted' && (lag ?? Number.MAX_VALUE) > maxLag
-  if (found.topics.some((topic) => topic.problems.length > 0 || isLate(topic))) process.exitCode = exitCodes.fault
+  if (found.topics.some((topic) => topic.problems.length > 0 || isLate(topic))) process.exitCode = exitCodes.error
 }
 
 export interface PromoteOptions extends RunOptions {
@@ -190,7 +190,7 @@ export async function copy(topics: readonly string[], options: CopyOptions): Pro
     return copyOnce(mirror, clusters)
   })
   await show(options, copied, () => promotionText(copied, 'copied'))
-  if (copied.unfinishedTopics.length > 0) process.exitCode = exitCodes.fault
+  if (copied.unfinishedTopics.length > 0) process.exitCode = exitCodes.error
 }
 
 export interface BackOptions extends ClusterCommandOptions {

@@ -26,7 +26,7 @@ export async function status(options: ClusterCommandOptions): Promise<void> {
     const quorum = await describeQuorum(cluster)
     if (quorum === null) {
       note('rookery: This cluster has no metadata quorum, or the quorum currently has no leader')
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
       return
     }
     await show(options, quorum, () => textOf(quorum))

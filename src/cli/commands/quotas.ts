@@ -55,7 +55,7 @@ export async function remove(options: QuotaOptions): Promise<void> {
     const [found] = await listQuotas(cluster, entity, { strict: true })
     const deleted = Object.keys(found?.quotas ?? {}).filter((key) => named.size === 0 || named.has(key))
     if (deleted.length === 0) {
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
       return note(`rookery: No such quota is set for ${entityText(entity)}. \`rookery quotas list\` shows all quotas`)
     }
     await alterQuotas(cluster, entity, new Map(deleted.map((key) => [key, null])))

@@ -156,7 +156,7 @@ export async function check(subject: string, file: string, options: FileOptions)
     if (compatible) return versions ? `Compatible with ${name}\n` : `Compatible: ${name} has no versions yet\n`
     return `Incompatible with ${name}\n${messages.map((each) => `  ${printable(each)}\n`).join('')}`
   })
-  if (!compatible) process.exitCode = exitCodes.fault
+  if (!compatible) process.exitCode = exitCodes.error
 }
 
 /** Reads the file and resolves its references. `post` sends it to a path. */

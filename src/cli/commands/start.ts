@@ -22,8 +22,8 @@ import {
 import { reportStartToSystemd } from '../start/systemd.ts'
 
 /**
- * Runs a broker until a signal or a fault ends it. Resolves when it has stopped cleanly, with the exit code set. Throws
- * `ConfigError` with everything that is wrong with settings and topics, or the fault that kept it from starting.
+ * Runs a broker until a signal or an error ends it. Resolves when it has stopped cleanly, with the exit code set. Throws
+ * `ConfigError` with everything that is wrong with settings and topics, or the error that kept it from starting.
  */
 export async function start(options: StartOptions): Promise<void> {
   await serve(options).finally(exitDespiteUnreadOutput)

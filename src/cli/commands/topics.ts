@@ -308,7 +308,7 @@ async function showOutcomes<Outcome extends TopicOutcome>(
   for (const { error } of results) {
     if (error === undefined) continue
     note(`rookery: ${error}`)
-    process.exitCode = exitCodes.fault
+    process.exitCode = exitCodes.error
   }
 }
 

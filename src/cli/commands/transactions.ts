@@ -116,7 +116,7 @@ async function abortAllHanging(cluster: Cluster, options: AbortOptions): Promise
           `rookery: The transaction at offset ${each.startOffset} of ${partitionName(each)} stays open, because ` +
             `${reason}. Check its records, and add --if-unknown commit or --if-unknown abort`,
         )
-        process.exitCode = exitCodes.fault
+        process.exitCode = exitCodes.error
       } else if (await endHanging(cluster, each, each.outcome)) ended.push(each)
     }
   } finally {
@@ -140,7 +140,7 @@ async function describeKnown(cluster: Cluster, ids: readonly string[]): Promise<
     if (described !== undefined) known.push(described)
     else {
       note(`rookery: There is no transactional id ${id}`)
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
     }
   }
   return known

@@ -120,7 +120,7 @@ export async function remove(names: readonly string[], options: DeleteOptions): 
     const found = users.map(({ name }) => name)
     for (const name of options.ifExists ? [] : names.filter((each) => !found.includes(each))) {
       note(`rookery: There is no user ${name}. \`rookery users list\` shows all users`)
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
     }
     await noteSchedulesOfUsers(cluster, found)
     if (users.length > 0 && !options.yes && !(await confirmed(printable(`Delete ${found.join(', ')}?`)))) return

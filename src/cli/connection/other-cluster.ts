@@ -1,4 +1,4 @@
-import { advisedFaultText, Cluster, ClusterUnreachableError, SecurityError } from '../../client/engine/index.ts'
+import { advisedErrorText, Cluster, ClusterUnreachableError, SecurityError } from '../../client/engine/index.ts'
 import { UsageError } from '../exit.ts'
 import { readProperties } from '../settings.ts'
 import { note } from '../terminal/output.ts'
@@ -32,7 +32,7 @@ export async function withOtherCluster<T>(other: OtherCluster, work: (cluster: C
   } catch (error) {
     if (error instanceof SecurityError) error.message = error.message.replaceAll('--command-config', names.security)
     if (!(error instanceof ClusterUnreachableError)) throw error
-    throw new ClusterUnreachableError(advisedFaultText(error, names), { retriable: error.retriable })
+    throw new ClusterUnreachableError(advisedErrorText(error, names), { retriable: error.retriable })
   }
   try {
     return await work(cluster)

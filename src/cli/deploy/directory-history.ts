@@ -24,13 +24,13 @@ export function readHistory(directory: string): DirectoryHistory {
   try {
     return { ...path, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
   } catch (error) {
-    return { ...path, deployIds: [], readFault: messageOf(error) }
+    return { ...path, deployIds: [], readProblem: messageOf(error) }
   }
 }
 
-export function historyWarnings({ readFault }: DirectoryHistory): string[] {
-  if (readFault === undefined) return []
-  return [`${historyFile} counts as missing, so this folder may count as an older copy. ${readFault}`]
+export function historyWarnings({ readProblem }: DirectoryHistory): string[] {
+  if (readProblem === undefined) return []
+  return [`${historyFile} counts as missing, so this folder may count as an older copy. ${readProblem}`]
 }
 
 function historyText(directory: string): string {
@@ -83,13 +83,13 @@ async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges 
     notes.flatMap(({ id, time, place }) => (deployIds.includes(id) ? [] : `${id} ${time} ${place}\n`)),
   )
   if (lines.size === 0) return
-  const fault = await addToHistory(directory, lines).then(() => undefined, messageOf)
+  const problem = await addToHistory(directory, lines).then(() => undefined, messageOf)
   if (!hasChanges) return
-  if (fault !== undefined)
-    hosts.say(`Warning: ${historyFile} cannot be written, so copies of this folder will count as older: ${fault}`)
+  if (problem !== undefined)
+    hosts.say(`Warning: ${historyFile} cannot be written, so copies of this folder will count as older: ${problem}`)
   const note: DeployNote = {
     ...own,
-    isInFolder: fault === undefined,
+    isInFolder: problem === undefined,
     hasSharedSettings: !wanted.lacksSharedSettings,
     revision: wanted.history?.revisions?.[0],
     settingsId: settingsIdOf(directory),

@@ -12,12 +12,12 @@ import type { Outcome, Remote } from './remote.ts'
 export class HostError extends DeployError {
   readonly reason: string
   /** ssh or sudo has failed, and not the command behind them. */
-  readonly isLoginFault: boolean
+  readonly isLoginError: boolean
 
-  constructor(host: string, reason: string, isLoginFault = false) {
+  constructor(host: string, reason: string, isLoginError = false) {
     super(`${host}: ${reason}`)
     this.reason = reason
-    this.isLoginFault = isLoginFault
+    this.isLoginError = isLoginError
   }
 }
 
@@ -67,7 +67,7 @@ export class Hosts {
         if (heartbeats !== undefined) this.#lost.add(host)
         const owner = resultsOf(outcome)('busy').trim()
         reject(
-          owner === '' ? faultOf(host, outcome) : new DeployError(`${host}: Another deploy is under way, by ${owner}`),
+          owner === '' ? errorOf(host, outcome) : new DeployError(`${host}: Another deploy is under way, by ${owner}`),
         )
       })
     })
@@ -88,7 +88,7 @@ export class Hosts {
   async call(host: string, words: readonly string[], variables: Variables = {}): Promise<Results> {
     const script = scriptOf(this.#definitions(host, variables), `${words.map(quoted).join(' ')} </dev/null`)
     const outcome = await this.#remote.run(host, asRoot('sh -s'), script, (line) => this.#onLine(host, line))
-    if (outcome.exitCode !== 0) throw faultOf(host, outcome)
+    if (outcome.exitCode !== 0) throw errorOf(host, outcome)
     return resultsOf(outcome)
   }
 
@@ -121,7 +121,7 @@ export class Hosts {
     const outcome = await this.#remote.run(host, asRoot(`sh -c "mkdir -p ${incoming} && ${tar}"`), archive)
     if (archive.errored)
       throw new HostError(host, `Cannot read the archive on this computer: ${archive.errored.message}`)
-    if (outcome.exitCode !== 0) throw faultOf(host, outcome)
+    if (outcome.exitCode !== 0) throw errorOf(host, outcome)
     await this.call(host, ['finish_unpacking'])
   }
 
@@ -139,7 +139,7 @@ function asRoot(command: string): string {
   return `sh -c 'if [ "$(id -u)" = 0 ]; then exec ${command}; else exec sudo -n ${command}; fi'`
 }
 
-function faultOf(host: string, outcome: Outcome): HostError {
+function errorOf(host: string, outcome: Outcome): HostError {
   const reason = reasonOf(outcome)
   return new HostError(host, reason, outcome.exitCode === 255 || /\bsudo\b/.test(reason))
 }

@@ -30,7 +30,7 @@
  * - All files are written before a node stops, also those of the way back. The stop and the start are one job of systemd.
  * - A node gets its earlier files back if it doesn't start, doesn't get in sync, or fails a probe that it passed before.
  *   The unit names the version. The host does that by itself, so it happens after an interruption too.
- * - A fault that the cluster has already never blocks the restart that may cure it.
+ * - A problem that the cluster has already never blocks the restart that may cure it.
  * - No data is deleted, and no feature level is raised.
  * - ssh checks host keys as the operator has configured it. Secrets travel only on its standard input.
  * - A deploy succeeds only after a write and a read through the cluster.

@@ -39,7 +39,7 @@ export interface DirectoryHistory {
   /** True if Git shows that the checkout is from before that deploy. */
   readonly isBefore?: (note: DeployNote) => boolean
   /** The reason why `deploys.txt` cannot be read. The file then counts as missing. */
-  readonly readFault?: string | undefined
+  readonly readProblem?: string | undefined
 }
 
 /** A host's note of the last deploy that changed the cluster. */
@@ -92,7 +92,7 @@ export interface UnreachableHost {
   readonly host: string
   readonly fault: string
   /** The message is that of ssh or sudo. Otherwise the host has failed to run a check. */
-  readonly isLoginFault: boolean
+  readonly isLoginError: boolean
 }
 
 export interface ReachedHost extends NodeStatus {

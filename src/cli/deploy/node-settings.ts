@@ -41,7 +41,7 @@ export function mergedSettings(
   const parts = [
     ownLines.slice(0, generatedEnd),
     settingsOf(own).has(markKey) ? [] : [{ line: `${markKey}=has-run`, location: ownName }],
-    // A malformed file is passed on too, so that the check names its fault.
+    // A malformed file is passed on too, so that the check names its problem.
     /^\s*[^#!\s]/m.test(shared) ? linesOf(shared, sharedName) : [],
     repeated.flatMap(({ start, end }) => ownLines.slice(start, end)),
     ownLines.slice(generatedEnd),

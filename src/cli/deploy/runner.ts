@@ -168,7 +168,7 @@ async function onAnyMember<T>({ members, waitSeconds }: Run, work: (host: string
 
 /** Waits for all work, so that nothing is left running, and reports every failure. */
 async function all(work: readonly Promise<unknown>[]): Promise<void> {
-  const faults = (await Promise.allSettled(work)).flatMap((each) => (each.status === 'rejected' ? [each.reason] : []))
-  const bug = faults.find((fault) => !(fault instanceof DeployError))
-  if (faults.length > 0) throw bug ?? new DeployError(faults.map(messageOf).join('\n'))
+  const errors = (await Promise.allSettled(work)).flatMap((each) => (each.status === 'rejected' ? [each.reason] : []))
+  const bug = errors.find((error) => !(error instanceof DeployError))
+  if (errors.length > 0) throw bug ?? new DeployError(errors.map(messageOf).join('\n'))
 }

@@ -42,8 +42,8 @@ const skewFailMs = 3_600_000
 
 /** Checks that the quorum has a leader and that all registered nodes are up. */
 export async function checkNodes(cluster: Cluster): Promise<readonly DoctorFinding[]> {
-  const { quorum, quorumFault } = await askQuorum(cluster)
-  if (quorumFault !== null) return [fail('nodes', quorumFault, quorumAdvice.join('. '))]
+  const { quorum, quorumFault: quorumProblem } = await askQuorum(cluster)
+  if (quorumProblem !== null) return [fail('nodes', quorumProblem, quorumAdvice.join('. '))]
   const down = await findDownNodes(cluster, quorum)
   const findings = findNodesWithoutVote(quorum)
     .map(missingVoteText)

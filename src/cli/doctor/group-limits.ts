@@ -1,4 +1,4 @@
-import { type Cluster, fetchShareOffsets, groupSettingsOf, isPermissionFault } from '../../client/engine/index.ts'
+import { type Cluster, fetchShareOffsets, groupSettingsOf, isPermissionError } from '../../client/engine/index.ts'
 import { groupLimitsOf, partitionCountOf } from '../../client/jobs/index.ts'
 import { counted, nameText, suggested } from '../../foundation/base/index.ts'
 import { type DoctorFinding, warn } from './finding.ts'
@@ -6,7 +6,7 @@ import { type DoctorFinding, warn } from './finding.ts'
 /** Finds that a share group is paused, or has got more partitions than its limits were chosen for. */
 export async function checkGroupLimits(cluster: Cluster, groupId: string): Promise<DoctorFinding[]> {
   const settings = await groupSettingsOf(cluster, groupId).catch((error: unknown) =>
-    isPermissionFault(error) ? new Map<string, string>() : Promise.reject(error),
+    isPermissionError(error) ? new Map<string, string>() : Promise.reject(error),
   )
   const { isPaused, limits, partitions } = groupLimitsOf(settings)
   const subject = `Group ${nameText(groupId)}`

@@ -3,7 +3,7 @@ import {
   createTopics,
   deleteTopics,
   Fetcher,
-  isPermissionFault,
+  isPermissionError,
   TopicWriter,
 } from '../../client/engine/index.ts'
 import { messageOf } from '../../foundation/base/index.ts'
@@ -20,7 +20,7 @@ export async function checkWriting(cluster: Cluster): Promise<readonly DoctorFin
     const reason = created?.error?.message ?? 'no response'
     return [
       fail(
-        isPermissionFault(created?.error) ? 'permission' : 'write',
+        isPermissionError(created?.error) ? 'permission' : 'write',
         `The probe topic cannot be created: ${reason}`,
         'The write check was skipped',
       ),

@@ -2,11 +2,11 @@ import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import {
   type Address,
-  advertisedFaultText,
-  advisedFaultText,
+  advertisedErrorText,
+  advisedErrorText,
   BrokerConnection,
   type Cluster,
-  connectionFaultText,
+  connectionErrorText,
   parseBootstrapServers,
   SecurityError,
 } from '../../client/engine/index.ts'
@@ -14,7 +14,7 @@ import { addressText, isLoopback } from '../../foundation/base/index.ts'
 import { type LookUp, type Network, realResolver } from '../../foundation/platform/index.ts'
 import { apis } from '../../foundation/protocol/index.ts'
 import type { Target } from '../connection/client-settings.ts'
-import { connectionFlags } from '../terminal/fault-report.ts'
+import { connectionFlags } from '../terminal/error-report.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 import { expiryFindings, securityFindings } from './security.ts'
 
@@ -25,7 +25,7 @@ interface Reached {
   readonly lookUpMs: number
   readonly certificate: X509Certificate | undefined
   /** Undefined when a broker answers. */
-  readonly fault: unknown
+  readonly error: unknown
   readonly clusterId: string | null
 }
 
@@ -43,21 +43,21 @@ export async function checkBootstrap(target: Target, timeoutMs: number): Promise
   const isCluster = all.length > 1
   for (const reached of all) {
     const name = addressText(reached.address)
-    if (reached.fault === undefined) {
+    if (reached.error === undefined) {
       findings.push(
         ok('bootstrap', `${name} is a broker${ipsText(reached)}`),
         ...securityFindings(name, target, undefined),
       )
-    } else if (reached.fault instanceof SecurityError) {
+    } else if (reached.error instanceof SecurityError) {
       findings.push(
         ok('address', `${name} accepts connections${ipsText(reached)}`),
-        ...securityFindings(name, target, reached.fault),
+        ...securityFindings(name, target, reached.error),
       )
     } else {
       findings.push(
         fail(
           'bootstrap',
-          isCluster ? connectionFaultText(reached.fault) : advisedFaultText(reached.fault, connectionFlags),
+          isCluster ? connectionErrorText(reached.error) : advisedErrorText(reached.error, connectionFlags),
           `Is the broker running, and does it listen on ${name}?${isCluster ? ' A node serves clients only once it has joined the quorum' : ''}`,
         ),
       )
@@ -96,7 +96,7 @@ export async function checkAdvertised(
     const isLocal = isLoopback(host) || reached.ips.some(isLoopback)
     if (isUnspecified(host))
       return fail('reach', `${broker}, which is a wildcard address that clients cannot connect to`, setting)
-    const isSame = reached.fault === undefined && reached.clusterId === clusterId
+    const isSame = reached.error === undefined && reached.clusterId === clusterId
     if (isLocal && isRemote) {
       if (isSame) {
         const message = `${broker}, which is reachable only from the broker's own machine`
@@ -105,14 +105,14 @@ export async function checkAdvertised(
       const message = `${broker}, which resolves to this machine instead of the broker's`
       return fail('reach', message, `The address must be one that clients can reach: ${setting}`)
     }
-    if (reached.fault instanceof SecurityError)
-      return fail(reached.fault.step, `${broker}. ${reached.fault.reason}`, reached.fault.advice)
-    if (reached.fault !== undefined) {
+    if (reached.error instanceof SecurityError)
+      return fail(reached.error.step, `${broker}. ${reached.error.reason}`, reached.error.advice)
+    if (reached.error !== undefined) {
       const ifRunning = hasQuorum ? setting : 'it waits for the quorum before it serves clients'
       const advice = isOnlyBroker
         ? adviceFor(reached, isLocal, setting)
         : `Start the broker. If it is running, ${ifRunning}`
-      return fail('reach', `${broker}, ${advertisedFaultText(reached.fault)}`, advice)
+      return fail('reach', `${broker}, ${advertisedErrorText(reached.error)}`, advice)
     }
     if (isSame) return ok('reach', `${broker}${ipsText(reached)}: reachable`)
     const message = `${broker}, but a broker of another cluster (${reached.clusterId}) responds there`
@@ -156,12 +156,12 @@ async function reach(address: Address, target: Target, timeoutMs: number): Promi
     const connection = await BrokerConnection.connect({ ...address, ...target, platform, timeoutMs: limit })
     try {
       const metadata = await connection.call(apis.Metadata, { topics: [], allowAutoTopicCreation: false })
-      return { address, ips, lookUpMs, certificate, fault: undefined, clusterId: metadata.clusterId }
+      return { address, ips, lookUpMs, certificate, error: undefined, clusterId: metadata.clusterId }
     } finally {
       connection.close()
     }
   } catch (error) {
-    return { address, ips, lookUpMs, certificate, fault: error, clusterId: null }
+    return { address, ips, lookUpMs, certificate, error: error, clusterId: null }
   }
 }
 

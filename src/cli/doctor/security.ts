@@ -3,7 +3,7 @@ import {
   type Cluster,
   describeConfigs,
   expectNoError,
-  isPermissionFault,
+  isPermissionError,
   type SecurityError,
 } from '../../client/engine/index.ts'
 import { counted, dashed, isLoopback } from '../../foundation/base/index.ts'
@@ -20,11 +20,11 @@ const expiryWarningMs = 30 * 86_400_000
 export function securityFindings(
   address: string,
   { security }: Target,
-  fault: SecurityError | undefined,
+  error: SecurityError | undefined,
 ): readonly DoctorFinding[] {
   const findings: DoctorFinding[] = []
   const { tls, login } = security ?? {}
-  if (tls !== undefined && (fault === undefined || fault.step === 'login')) {
+  if (tls !== undefined && (error === undefined || error.step === 'login')) {
     const trusted = `The certificate of ${address} is trusted`
     findings.push(
       tls().checksHostNames
@@ -36,7 +36,7 @@ export function securityFindings(
           ),
     )
   }
-  if (fault !== undefined) return [...findings, fail(fault.step, fault.reason, fault.advice)]
+  if (error !== undefined) return [...findings, fail(error.step, error.reason, error.advice)]
   if (login === undefined) return findings
   const who = 'username' in login ? `user ${login.username}` : 'the token'
   return [...findings, ok('login', `${address} accepts ${who} with ${login.mechanism}`)]
@@ -172,7 +172,7 @@ async function groupOperations(cluster: Cluster, groupId: string): Promise<reado
       return operationsIn(response.authorizedOperations, 'group')
     })
   } catch (error) {
-    if (isPermissionFault(error)) return []
+    if (isPermissionError(error)) return []
     throw error
   }
 }

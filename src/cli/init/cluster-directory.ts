@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../foundation/base/index.ts'
 import {
-  certificateFault,
+  certificateProblem,
   createAuthority,
   issueCertificate,
   type KeyAndCertificate,
@@ -222,13 +222,13 @@ export class ClusterDirectory {
     const ownPath = this.operatorPath('ca.pem')
     const paths = [ownPath, ...this.plan.machines.map((each) => this.pathOf(each, 'ca.pem')).filter(existsSync)]
     for (const [trusted, [path]] of Map.groupBy(paths, readSettingsFile)) {
-      const fault = await certificateFault(pem, trusted)
-      if (fault === undefined) continue
+      const problem = await certificateProblem(pem, trusted)
+      if (problem === undefined) continue
       const remedy =
         path === ownPath
           ? 'Expected a CA that may issue certificates for this host, followed by its issuers up to the root'
           : `Append ${ownPath} to that file, here and on the machine`
-      throw new UsageError(`A certificate for ${host} would not verify with ${path}: ${fault}. ${remedy}`)
+      throw new UsageError(`A certificate for ${host} would not verify with ${path}: ${problem}. ${remedy}`)
     }
     return pem
   }

@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { certificateFault, createAuthority, type KeyAndCertificate } from '../../foundation/platform/index.ts'
+import { certificateProblem, createAuthority, type KeyAndCertificate } from '../../foundation/platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { randomPassword, removePrivateFile, writeDirectoryFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
@@ -133,10 +133,10 @@ async function checkedPemOf(
   path: string,
 ): Promise<string> {
   const pem = nodePemOf(authority, host, validMs)
-  const fault = await certificateFault(pem, authority.certificate)
-  if (fault === undefined) return pem
+  const problem = await certificateProblem(pem, authority.certificate)
+  if (problem === undefined) return pem
   throw new UsageError(
-    `A certificate for ${host} would not verify with ${path}: ${fault}. Expected a CA that may issue certificates for this host, followed by its issuers up to the root`,
+    `A certificate for ${host} would not verify with ${path}: ${problem}. Expected a CA that may issue certificates for this host, followed by its issuers up to the root`,
   )
 }
 

@@ -30,7 +30,7 @@ export async function runKafkaTool(fileName: string, args: readonly string[]): P
     return 0
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode
-    const { reportOf } = await import('../terminal/fault-report.ts')
+    const { reportOf } = await import('../terminal/error-report.ts')
     note(`Error: ${reportOf(error).text}`)
     return 1
   }

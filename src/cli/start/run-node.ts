@@ -78,9 +78,9 @@ async function startUnlessSignalled(
     try {
       await running.stop({ handsOver: clusterStop?.aborted !== true })
     } catch (error) {
-      const { reportOf } = await import('../terminal/fault-report.ts')
+      const { reportOf } = await import('../terminal/error-report.ts')
       note(`rookery: ${reportOf(error).text}`)
-      process.exitCode = exitCodes.fault
+      process.exitCode = exitCodes.error
     }
   }
   const beginStop = (signal?: NodeJS.Signals) => {

@@ -62,7 +62,7 @@ export function endWithReader(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     const isGone = readerGoneCodes.has(error.code)
     if (!isGone) note(`rookery: Cannot write to standard output: ${error.message}`)
-    const end = () => process.exit(isGone ? exitCodes.ok : exitCodes.fault)
+    const end = () => process.exit(isGone ? exitCodes.ok : exitCodes.error)
     beforeEnd().then(end, end)
   })
   // A closed standard error does not affect the result.
@@ -90,7 +90,7 @@ export async function confirmed(question: string): Promise<boolean> {
 export async function agreed(question: string): Promise<boolean> {
   if (canAsk()) return await confirmed(question)
   note('rookery: Nothing was changed, because there is no terminal to ask on. To go on, add --yes')
-  process.exitCode = exitCodes.fault
+  process.exitCode = exitCodes.error
   return false
 }
 

@@ -19,6 +19,6 @@ export async function showPartitionOutcomes(
   for (const { error } of outcomes) {
     if (error === undefined) continue
     note(`rookery: ${error.message}`)
-    process.exitCode = exitCodes.fault
+    process.exitCode = exitCodes.error
   }
 }

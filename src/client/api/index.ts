@@ -12,7 +12,7 @@
  *   topics.ts        `createTopic`, `listTopics` and `deleteTopic`
  *   groups.ts        `listGroups`, `groupOffsets` and `resetOffsets`
  *
- * Every fault that leaves this directory is a `ClientError`. An exception of the application's code leaves it unchanged.
+ * Every error that leaves this directory is a `ClientError`. An exception of the application's code leaves it unchanged.
  * It imports no broker code, not even `config`.
  */
 export { ClientError, type ConsumerStatus, type PartitionStatus } from '../../foundation/base/index.ts'

@@ -34,7 +34,7 @@ export async function connectToBootstrap(options: ConnectionOptions, silenceMs: 
     abortAll()
     throw error
   })
-  if ('faults' in result) throw result.faults[0]
+  if ('errors' in result) throw result.errors[0]
   for (const [ipAddress, attempt] of attempts) if (ipAddress !== result.candidate) attempt.abort()
   return result.response
 }

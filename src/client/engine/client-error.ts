@@ -1,16 +1,16 @@
 import { ClientError, RookeryError } from '../../foundation/base/index.ts'
 import { errorName } from '../../foundation/protocol/index.ts'
-import { advisedFaultText, RequestRefusedError } from './errors.ts'
-import { SecurityError } from './security-faults.ts'
+import { advisedErrorText, RequestRefusedError } from './errors.ts'
+import { SecurityError } from './security-errors.ts'
 
 export { ClientError }
 
-/** `cause`: the reason of the signal that has closed the client, or the fault with which closing has ended a call. */
+/** `cause`: the reason of the signal that has closed the client, or the error with which closing has ended a call. */
 export function closedError(cause?: unknown): ClientError {
   return new ClientError('CLIENT_CLOSED', 'The client is closed', cause === undefined ? {} : { cause })
 }
 
-/** Converts a fault for the users of `rookery/client`. Any other exception is returned as it is. */
+/** Converts an error for the users of `rookery/client`. Any other exception is returned as it is. */
 export function clientErrorOf(error: unknown, mayBeStored?: boolean): unknown {
   if (!(error instanceof RookeryError)) return error
   const isConverted = error instanceof ClientError
@@ -21,8 +21,8 @@ export function clientErrorOf(error: unknown, mayBeStored?: boolean): unknown {
 
 /** The broker's refusal, also if it was converted. */
 export function refusalOf(error: unknown): RequestRefusedError | undefined {
-  const fault = error instanceof ClientError ? error.cause : error
-  return fault instanceof RequestRefusedError ? fault : undefined
+  const thrown = error instanceof ClientError ? error.cause : error
+  return thrown instanceof RequestRefusedError ? thrown : undefined
 }
 
 const securityAdvice: Readonly<Record<SecurityError['step'], string>> = {
@@ -31,12 +31,12 @@ const securityAdvice: Readonly<Record<SecurityError['step'], string>> = {
   login: 'Check the option sasl',
 }
 
-/** The code and message of a fault, with advice that names a program's options. */
+/** The code and message of an error, with advice that names a program's options. */
 export function describeForPrograms(error: RookeryError): { readonly code: string; readonly message: string } {
   const code = error instanceof RequestRefusedError ? errorName(error.errorCode) : error.code
   const message =
     error instanceof SecurityError && error.advice.includes('--command-config')
       ? `${error.reason}. ${securityAdvice[error.step]}`
-      : advisedFaultText(error, { address: 'bootstrapServers', security: 'the options tls and sasl' })
+      : advisedErrorText(error, { address: 'bootstrapServers', security: 'the options tls and sasl' })
   return { code, message }
 }

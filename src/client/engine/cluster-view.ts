@@ -24,7 +24,7 @@ import { type BrokerView, type Comparison, compareViews, lists } from './broker-
 import { type BrokerConnection, clientSoftware } from './connection.ts'
 import {
   ClusterUnreachableError,
-  connectionFaultText,
+  connectionErrorText,
   expectNoError,
   RequestRefusedError,
   UnconfirmedViewError,
@@ -32,7 +32,7 @@ import {
 import { firstResponse } from './first-response.ts'
 import { KnownTopics, type Origin } from './known-topics.ts'
 import { type Address, type MetadataBroker, MetadataBrokers } from './metadata-brokers.ts'
-import { SecurityError } from './security-faults.ts'
+import { SecurityError } from './security-errors.ts'
 
 /**
  * The reason for which a broker was called: it leads these partitions, coordinates this group or transactional id, or is
@@ -92,12 +92,12 @@ export class ClusterView {
     silenceMs: number,
   ): Promise<MetadataBroker & { readonly value: T }> {
     const before = this.metadataBrokers.current
-    let callFault: unknown
+    let callError: unknown
     const askOn = async (connection: BrokerConnection) => {
       try {
         return { connection, value: await ask(connection) }
       } catch (error) {
-        callFault ??= error
+        callError ??= error
         throw error
       }
     }
@@ -110,9 +110,9 @@ export class ClusterView {
       if (!this.#host.isClosed() && this.metadataBrokers.current === before) this.metadataBrokers.onResponse(response)
       return response
     }
-    callFault ??= result.faults.find((fault) => fault instanceof SecurityError)
-    const text = [...new Set(result.faults.map(connectionFaultText))].join('; ')
-    throw callFault ?? new ClusterUnreachableError(text, { retriable: true, faults: result.faults })
+    callError ??= result.errors.find((error) => error instanceof SecurityError)
+    const text = [...new Set(result.errors.map(connectionErrorText))].join('; ')
+    throw callError ?? new ClusterUnreachableError(text, { retriable: true, errors: result.errors })
   }
 
   /** Like `askAny`. A broker that refuses may be cut off, so the next question goes to another. */
@@ -213,7 +213,7 @@ export class ClusterView {
       if (differs || (cause === 'failure' && current !== undefined && !lists(metadata, current.address)))
         await this.#compareViews([], listingSilenceMs)
     }
-    check().catch(() => undefined) // the calls that need these brokers report their faults
+    check().catch(() => undefined) // the calls that need these brokers report their errors
   }
 
   /** Asks the next one of the other brokers. Returns the end of a sentence if `nodeId` has lost the role. */

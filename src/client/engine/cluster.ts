@@ -23,8 +23,8 @@ import {
 } from './errors.ts'
 import type { TopicMetadata } from './known-topics.ts'
 import type { Address } from './metadata-brokers.ts'
-import { isConnectionFault, RetryState, retryDelayAfter } from './retry-state.ts'
-import { SecurityError } from './security-faults.ts'
+import { isConnectionError, RetryState, retryDelayAfter } from './retry-state.ts'
+import { SecurityError } from './security-errors.ts'
 
 export interface ClusterOptions {
   readonly platform: ClientPlatform
@@ -40,7 +40,7 @@ export interface ClusterOptions {
   /** With `read_committed` a partition ends at its first open transaction, and aborted records are skipped. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   readonly clientId?: string | undefined
-  /** For a service: it waits for a first broker, and for faults that a command reports at once. */
+  /** For a service: it waits for a first broker, and for errors that a command reports at once. */
   readonly isService?: boolean | undefined
 }
 
@@ -185,7 +185,7 @@ export class Cluster {
       return await (this.isService ? this.watched(controllerId) : this.whileListed(controllerId))
     } catch (error) {
       // The controller has just gone down, and the metadata is stale.
-      if (!isConnectionFault(error)) throw error
+      if (!isConnectionError(error)) throw error
       return await this.any()
     }
   }
@@ -216,7 +216,7 @@ export class Cluster {
     await this.refresh([])
     const connecting = [...this.#view.brokers.keys()].map((nodeId) =>
       this.whileListed(nodeId).catch((error: unknown) => {
-        if (!isConnectionFault(error) || this.#view.brokers.has(nodeId)) throw error
+        if (!isConnectionError(error) || this.#view.brokers.has(nodeId)) throw error
         return []
       }),
     )
@@ -482,23 +482,23 @@ export class Cluster {
     const endMs = clock.monotonic() + this.timeoutMs
     const leftMs = () => endMs - clock.monotonic()
     const pauseMs = () => Math.max(reachPauseMs, Math.min(leftMs(), retryDelayAfter(this.timeoutMs - leftMs())))
-    for (let fault: unknown; ; await pause(timers, pauseMs(), { keepsAlive: true })) {
+    for (let thrown: unknown; ; await pause(timers, pauseMs(), { keepsAlive: true })) {
       try {
         // The first try ends by its own timeouts, whose message says more.
-        const limitMs = fault === undefined ? Number.POSITIVE_INFINITY : Math.max(0, leftMs())
+        const limitMs = thrown === undefined ? Number.POSITIVE_INFINITY : Math.max(0, leftMs())
         if ((await within(timers, limitMs, this.any())) !== 'overdue') return
       } catch (error) {
-        fault = error
+        thrown = error
       }
-      if (leftMs() < reachPauseMs || !this.#mayComeUp(fault)) throw fault
+      if (leftMs() < reachPauseMs || !this.#mayComeUp(thrown)) throw thrown
     }
   }
 
-  #mayComeUp(fault: unknown): boolean {
+  #mayComeUp(error: unknown): boolean {
     // A broker refuses an untrusted certificate by closing the connection, and a missing one with an alert.
-    if (fault instanceof SecurityError) return fault.isGuess && this.#security?.tls?.().chain.length === 0
+    if (error instanceof SecurityError) return error.isGuess && this.#security?.tls?.().chain.length === 0
     const isForeign = (each: unknown) => each instanceof KafkaClientError && each.cause instanceof FrameError
-    return fault instanceof ClusterUnreachableError && fault.retriable && !fault.faults.every(isForeign)
+    return error instanceof ClusterUnreachableError && error.retriable && !error.errors.every(isForeign)
   }
 
   /** A NAT or proxy may have dropped the shared connection silently. So a silent broker is asked on a new one too. */
@@ -571,7 +571,7 @@ export class Cluster {
       return await opening
     } catch (error) {
       // An address that has worked is not wrong.
-      if (!isConnectionFault(error) || error instanceof SecurityError || this.#reached.has(addressText(address)))
+      if (!isConnectionError(error) || error instanceof SecurityError || this.#reached.has(addressText(address)))
         throw error
       throw new AdvertisedAddressError(nodeId, addressText(address), error, clock.monotonic() - startMs)
     }

@@ -12,7 +12,7 @@ import {
   type VersionRange,
 } from '../../foundation/protocol/index.ts'
 import { ClusterUnreachableError, expectNoError } from './errors.ts'
-import { explainConnectFault, explainMissingLogin } from './security-faults.ts'
+import { explainConnectError, explainMissingLogin } from './security-errors.ts'
 import { Silence } from './silence.ts'
 
 /** Brokers show this in their metrics (KIP-511), and Rookery in `rookery clients`. */
@@ -98,7 +98,7 @@ export class BrokerConnection {
     } catch (error) {
       client?.close()
       if (options.signal?.aborted) throw error
-      throw (await explainConnectFault(error, options)) ?? error
+      throw (await explainConnectError(error, options)) ?? error
     }
   }
 

@@ -8,8 +8,8 @@ export class ClusterUnreachableError extends RookeryError {
   override readonly code = 'CLUSTER_UNREACHABLE'
   /** A broker may be back in a moment. */
   readonly retriable: boolean
-  /** The fault of each address that was tried. */
-  readonly faults: readonly unknown[]
+  /** The error of each address that was tried. */
+  readonly errors: readonly unknown[]
   /** True if a broker was reached, and its ApiVersions doesn't list the request at all. */
   readonly lacksApi: boolean
 
@@ -17,19 +17,19 @@ export class ClusterUnreachableError extends RookeryError {
     message: string,
     {
       retriable,
-      faults = [],
+      errors = [],
       lacksApi = false,
       ...options
     }: {
       readonly retriable: boolean
-      readonly faults?: readonly unknown[]
+      readonly errors?: readonly unknown[]
       readonly lacksApi?: boolean
       readonly cause?: unknown
     },
   ) {
     super(message, options)
     this.retriable = retriable
-    this.faults = faults
+    this.errors = errors
     this.lacksApi = lacksApi
   }
 }
@@ -42,17 +42,17 @@ export class AdvertisedAddressError extends RookeryError {
 
   constructor(nodeId: number, address: string, cause: unknown, elapsedMs: number) {
     const advice = `Either broker ${nodeId} is down, or its advertised.listeners is wrong`
-    super(`Broker ${nodeId} advertises ${address}, ${advertisedFaultText(cause)}. ${advice}`)
+    super(`Broker ${nodeId} advertises ${address}, ${advertisedErrorText(cause)}. ${advice}`)
     this.elapsedMs = elapsedMs
   }
 }
 
 /** Continues the sentence "Broker 1 tells clients to use host:port, ". */
-export function advertisedFaultText(error: unknown): string {
+export function advertisedErrorText(error: unknown): string {
   const code = error instanceof NetworkError ? error.systemCode : undefined
   if (code === 'ECONNREFUSED') return 'where nothing is listening'
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return 'a host name that cannot be resolved'
-  return `which cannot be reached: ${connectionFaultText(error)}`
+  return `which cannot be reached: ${connectionErrorText(error)}`
 }
 
 /** A topic that is asked about isn't there. */
@@ -116,7 +116,7 @@ const adviceByCode: ReadonlyMap<number, string> = new Map([
   ...permissionCodes.map((code) => [code, permissionAdvice] as const),
 ])
 
-export function isPermissionFault(error: unknown): error is RequestRefusedError {
+export function isPermissionError(error: unknown): error is RequestRefusedError {
   return error instanceof RequestRefusedError && permissionCodes.includes(error.errorCode)
 }
 
@@ -131,9 +131,9 @@ export function expectNoError(what: string, errorCode: number, brokerMessage?: s
   if (errorCode !== 0) throw new RequestRefusedError(what, errorCode, brokerMessage)
 }
 
-/** One sentence for a fault of connecting to a broker or of talking to it. It names no option: see `advisedFaultText`. */
-export function connectionFaultText(error: unknown): string {
-  if (error instanceof NetworkError && error.operation === 'connect') return connectFaultText(error)
+/** One sentence for an error of connecting to a broker or of talking to it. It names no option: see `advisedErrorText`. */
+export function connectionErrorText(error: unknown): string {
+  if (error instanceof NetworkError && error.operation === 'connect') return connectErrorText(error)
   if (error instanceof KafkaClientError && error.cause instanceof FrameError) {
     const address = error.message.slice(0, error.message.indexOf(': '))
     return `${address} does not speak Kafka: ${foreignResponse(error.cause.length)}`
@@ -141,7 +141,7 @@ export function connectionFaultText(error: unknown): string {
   return messageOf(error)
 }
 
-function connectFaultText({ address, systemCode, message }: NetworkError): string {
+function connectErrorText({ address, systemCode, message }: NetworkError): string {
   switch (systemCode) {
     case 'ECONNREFUSED':
       return `Nothing is listening on ${address}`
@@ -165,11 +165,11 @@ export interface ConnectionOptionNames {
   readonly isRemote?: boolean
 }
 
-/** `connectionFaultText`, followed by the option that may be wrong. For the person who gave the address. */
-export function advisedFaultText(error: unknown, names: ConnectionOptionNames): string {
-  const faults = error instanceof ClusterUnreachableError ? error.faults : [error]
-  const advice = new Set(faults.flatMap((fault) => connectionAdvice(fault, names) ?? []))
-  return [connectionFaultText(error), ...advice].join('. ')
+/** `connectionErrorText`, followed by the option that may be wrong. For the person who gave the address. */
+export function advisedErrorText(error: unknown, names: ConnectionOptionNames): string {
+  const errors = error instanceof ClusterUnreachableError ? error.errors : [error]
+  const advice = new Set(errors.flatMap((thrown) => connectionAdvice(thrown, names) ?? []))
+  return [connectionErrorText(error), ...advice].join('. ')
 }
 
 function connectionAdvice(error: unknown, { address, security, isRemote }: ConnectionOptionNames): string | undefined {

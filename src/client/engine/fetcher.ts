@@ -103,9 +103,9 @@ export class Fetcher {
         await this.#handOver(position, feed.takeBatches())
         if (this.#isStopped || changed.has(feed) || !feed.isExhausted) continue
         open.delete(feed)
-        if (feed.fault === undefined) continue
-        if (!(feed.fault instanceof LostPositionError)) throw feed.fault
-        position.nextOffset = await resumeOffset(this.#cluster, feed.fault, this.#handlers)
+        if (feed.error === undefined) continue
+        if (!(feed.error instanceof LostPositionError)) throw feed.error
+        position.nextOffset = await resumeOffset(this.#cluster, feed.error, this.#handlers)
         begin(position)
       }
     } finally {

@@ -1,9 +1,9 @@
 import type { Timer, Timers } from '../../foundation/platform/index.ts'
-import { type ConnectionFault, isConnectionFault } from './retry-state.ts'
+import { type ConnectionError, isConnectionError } from './retry-state.ts'
 
 /**
  * Asks the candidates in order, and resolves with the first response. The next candidate is asked when one has a connection
- * fault or has been silent for `silenceMs`, so a dead machine does not cost a timeout. Any other error is thrown, once
+ * error or has been silent for `silenceMs`, so a dead machine does not cost a timeout. Any other error is thrown, once
  * the candidates before it have failed too: a slow broker may still answer.
  */
 export function firstResponse<Candidate, Response>(
@@ -11,7 +11,7 @@ export function firstResponse<Candidate, Response>(
   candidates: readonly Candidate[],
   silenceMs: number,
   ask: (candidate: Candidate) => Promise<Response>,
-): Promise<{ readonly candidate: Candidate; readonly response: Response } | { readonly faults: ConnectionFault[] }> {
+): Promise<{ readonly candidate: Candidate; readonly response: Response } | { readonly errors: ConnectionError[] }> {
   return new Promise((resolve, reject) => {
     /** By candidate. */
     const errors: unknown[] = []
@@ -23,10 +23,10 @@ export function firstResponse<Candidate, Response>(
     }
     const onError = (index: number, error: unknown) => {
       errors[index] = error
-      if (isConnectionFault(error)) askNext()
+      if (isConnectionError(error)) askNext()
       else stopAsking()
-      const first = candidates.findIndex((_, each) => !isConnectionFault(errors[each]))
-      if (first < 0) resolve({ faults: errors as ConnectionFault[] })
+      const first = candidates.findIndex((_, each) => !isConnectionError(errors[each]))
+      if (first < 0) resolve({ errors: errors as ConnectionError[] })
       else if (first in errors) reject(errors[first])
     }
     const askNext = () => {

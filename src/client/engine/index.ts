@@ -169,13 +169,13 @@ export { batchesOf, type FetchedRecord, slicesOf } from './consumer/batches.ts'
 export { statusOf } from './consumer-status.ts'
 export { deadLetterOf, deadLetterTopicOf, type Failure, failureOf, type Letter, withoutCopy } from './dead-letter.ts'
 export {
-  advertisedFaultText,
-  advisedFaultText,
+  advertisedErrorText,
+  advisedErrorText,
   ClusterUnreachableError,
-  connectionFaultText,
+  connectionErrorText,
   expectNoError,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   RequestRefusedError,
   UnconfirmedViewError,
   UnknownBrokerError,
@@ -224,12 +224,12 @@ export {
   ensureScheduleTopic,
   ensureTopic,
   groupSettingsOf,
-  scheduleTargetFault,
+  scheduleTargetProblem,
 } from './queue-topics.ts'
 export { badField, headerTexts, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { idsPerRequest, maxChangesPerRequest } from './request-limits.ts'
-export { isConnectionFault } from './retry-state.ts'
-export { SecurityError } from './security-faults.ts'
+export { isConnectionError } from './retry-state.ts'
+export { SecurityError } from './security-errors.ts'
 export {
   beyondEndText,
   type From,

@@ -1,7 +1,7 @@
 import { RookeryError } from '../../foundation/base/index.ts'
 import type { Platform } from '../../foundation/platform/index.ts'
 import { MissingCodecError } from '../../foundation/protocol/index.ts'
-import { isPermissionFault } from './errors.ts'
+import { isPermissionError } from './errors.ts'
 
 export interface OutageOptions {
   readonly platform: Pick<Platform, 'clock' | 'random'>
@@ -33,7 +33,7 @@ export class Outage {
 
   /** Returns the delay before the next try. Throws `error` if it is a bug, a missing permission or codec, or has lasted too long. */
   failed(error: unknown): number {
-    if (!(error instanceof RookeryError) || isPermissionFault(error) || error instanceof MissingCodecError) throw error
+    if (!(error instanceof RookeryError) || isPermissionError(error) || error instanceof MissingCodecError) throw error
     const { platform, maxOutageMs, onProblem } = this.#options
     const nowMs = platform.clock.monotonic()
     this.#current ??= { startMs: nowMs, reportAtMs: nowMs + reportAfterMs, delayMs: minDelayMs }

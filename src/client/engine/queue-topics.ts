@@ -26,13 +26,13 @@ export async function ensureScheduleTopic(cluster: Cluster, target: string): Pro
     const reason = 'This cluster has no schedule topics, which only Rookery has'
     throw isUnknownKey ? new RequestRefusedError(`Topic ${name}`, ErrorCode.INVALID_CONFIG, reason) : error
   })
-  const fault = scheduleTargetFault(target, settings)
-  if (fault !== undefined) throw fault
+  const problem = scheduleTargetProblem(target, settings)
+  if (problem !== undefined) throw problem
   return name
 }
 
 /** The error for a `TOPIC.scheduled` whose `settings` do not deliver to `target`. */
-export function scheduleTargetFault(
+export function scheduleTargetProblem(
   target: string,
   settings: ReadonlyMap<string, string | null>,
 ): RequestRefusedError | undefined {

@@ -4,11 +4,11 @@ import { ErrorCode } from '../../foundation/protocol/index.ts'
 import {
   AdvertisedAddressError,
   ClusterUnreachableError,
-  connectionFaultText,
+  connectionErrorText,
   RequestRefusedError,
   UnknownTopicError,
 } from './errors.ts'
-import { SecurityError } from './security-faults.ts'
+import { SecurityError } from './security-errors.ts'
 
 /** Bounds of the time between two tries. */
 const retryDelayMs = 100
@@ -37,7 +37,7 @@ export interface RetryStateOptions {
   readonly waits: () => boolean
   /** A missing topic existed earlier and may be recreated. */
   readonly topicsWereThere: boolean
-  /** A failed disk is waited for like any other fault, as Java's client does. */
+  /** A failed disk is waited for like any other error, as Java's client does. */
   readonly isService?: boolean
 }
 
@@ -73,7 +73,7 @@ export class RetryState {
       this.#options.givenUp?.add(error as object)
       throw error
     }
-    const reason = connectionFaultText(error)
+    const reason = connectionErrorText(error)
     // A short-lived failure is not reported here: it either clears or ends the command with the same message.
     if (kind === 'passing' && nowMs - this.#sinceMs >= tellAfterMs && !told.has(reason)) {
       told.add(reason)
@@ -101,7 +101,7 @@ export class RetryState {
       if (error.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return topicExists ? 'passing' : 'short'
       return error.errorCode === ErrorCode.KAFKA_STORAGE_ERROR && !this.#options.isService ? 'short' : 'passing'
     }
-    const isUnreachable = error instanceof ClusterUnreachableError ? error.retriable : isConnectionFault(error)
+    const isUnreachable = error instanceof ClusterUnreachableError ? error.retriable : isConnectionError(error)
     return isUnreachable && this.#options.waits() ? 'passing' : 'final'
   }
 }
@@ -111,9 +111,9 @@ export function retryDelayAfter(failingMs: number): number {
   return Math.min(maxRetryDelayMs, Math.max(retryDelayMs, failingMs / 20))
 }
 
-export type ConnectionFault = NetworkError | KafkaClientError | AdvertisedAddressError | SecurityError
+export type ConnectionError = NetworkError | KafkaClientError | AdvertisedAddressError | SecurityError
 
-export function isConnectionFault(error: unknown): error is ConnectionFault {
+export function isConnectionError(error: unknown): error is ConnectionError {
   if (error instanceof SecurityError) return error.mayPass
   return error instanceof NetworkError || error instanceof KafkaClientError || error instanceof AdvertisedAddressError
 }

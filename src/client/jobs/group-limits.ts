@@ -9,7 +9,7 @@ import {
   describeMembership,
   fetchShareOffsets,
   groupSettingsOf,
-  isPermissionFault,
+  isPermissionError,
   listedShareGroupsOf,
 } from '../engine/index.ts'
 import { hasJobIds } from './job-ids-level.ts'
@@ -99,7 +99,7 @@ async function limitsInTopic(cluster: Cluster, topic: string): Promise<Map<strin
 }
 
 function unlessDenied(error: unknown): undefined {
-  if (!isPermissionFault(error)) throw error
+  if (!isPermissionError(error)) throw error
 }
 
 /** From fresh metadata. A topic that is gone has none. */

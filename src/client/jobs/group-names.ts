@@ -9,7 +9,7 @@ import {
   describeMembership,
   fetchShareOffsets,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   listedShareGroupsOf,
   shareGroupsOf,
 } from '../engine/index.ts'
@@ -39,7 +39,7 @@ export async function groupNameProblem(
     if (readers.length === 0 || readers.includes(groupId)) return undefined
     return `Group ${nameText(groupId)} does not read ${topic}, whose jobs go to ${someOf(readers.map(nameText))}`
   } catch (error) {
-    if (isPermissionFault(error) || isMissingApi(error)) return undefined
+    if (isPermissionError(error) || isMissingApi(error)) return undefined
     throw error
   }
 }

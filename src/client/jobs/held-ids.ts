@@ -8,7 +8,7 @@ import {
   type Cluster,
   fetchShareOffsets,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   isShareGroup,
   RequestRefusedError,
   shareGroupsOf,
@@ -57,7 +57,7 @@ async function check(cluster: Cluster, cuts: readonly Cut[], action: string, for
   for (const [topic, own] of Map.groupBy(cuts, (each) => each.topic)) {
     if (!names.has(topic) || !names.has(topic + scheduleSuffix)) continue
     const groupId = await findUnfinished(cluster, topic, own, onlyGroup).catch((cause: unknown) => {
-      if (isPermissionFault(cause) || isMissingApi(cause)) return undefined
+      if (isPermissionError(cause) || isMissingApi(cause)) return undefined
       if (!(cause instanceof RequestRefusedError)) throw cause
       throw new UsageError(
         `${topic} is a queue, and may have unfinished jobs, whose ids would stay held. ${cause.message}. To go on without this check, run the command ${forced} with --force`,

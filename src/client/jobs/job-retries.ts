@@ -16,7 +16,7 @@ import {
   fetchCommitted,
   fetchShareOffsets,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   isShareGroup,
   latest,
   listOffsets,
@@ -119,7 +119,7 @@ async function successorsOf(
   if (await hasWorker(groupId)) return refusals
   for (const topic of new Set(jobs.map((job) => job.topic))) {
     const readers = await shareGroupsOf(cluster, topic).catch((error: unknown) =>
-      error instanceof UnknownTopicError || isPermissionFault(error) ? [] : Promise.reject(error),
+      error instanceof UnknownTopicError || isPermissionError(error) ? [] : Promise.reject(error),
     )
     for (const other of readers) {
       if (other === groupId || refusals.has(topic) || !(await hasWorker(other))) continue
@@ -161,7 +161,7 @@ export async function discardJobs(
     return await releaseJob(stores.get(topic)!, job, { seenMs }).then(
       () => undefined,
       // Nearly all jobs have nothing to free, so a discard needs no more than the dead-letter topic.
-      (error: unknown) => (!freesIds && (isPermissionFault(error) || isMissingApi(error)) ? undefined : error),
+      (error: unknown) => (!freesIds && (isPermissionError(error) || isMissingApi(error)) ? undefined : error),
     )
   }
   const discard = async (refs: readonly FailedJobRef[]) => {
@@ -219,7 +219,7 @@ type Original = FetchedRecord | RookeryError | 'unwritten'
 function contentOf(job: FailedJob, original: Original | undefined, check: LetterCheck): FetchedRecord {
   const { letter } = job
   if (original instanceof RookeryError) {
-    if (check === 'if-present' && isWhole(job) && isPermissionFault(original)) return letter
+    if (check === 'if-present' && isWhole(job) && isPermissionError(original)) return letter
     throw original
   }
   if (typeof original === 'object' && isRecordOf(job, original)) return original

@@ -12,9 +12,9 @@ import {
 import {
   type BrokerConnection,
   type Cluster,
-  connectionFaultText,
+  connectionErrorText,
   expectNoError,
-  isConnectionFault,
+  isConnectionError,
   RequestRefusedError,
 } from '../engine/index.ts'
 
@@ -33,7 +33,7 @@ export class OutcomeUnknownError extends RookeryError {
   override readonly code = 'OUTCOME_UNKNOWN'
 
   constructor(topic: string, cause?: unknown) {
-    const reason = cause === undefined ? 'its answer was lost' : connectionFaultText(cause)
+    const reason = cause === undefined ? 'its answer was lost' : connectionErrorText(cause)
     super(`The change of a job in ${topic} may or may not have taken effect: ${reason}`, { cause })
   }
 }
@@ -97,7 +97,7 @@ export class LeaderChanges {
     let deadlineMs = cluster.awake.clock.monotonic() + cluster.timeoutMs
     for (let open = all; open.length > 0;) {
       const { results } = await request(open).catch((error: unknown) => {
-        const mayPass = isConnectionFault(error) || (error instanceof RequestRefusedError && error.retriable)
+        const mayPass = isConnectionError(error) || (error instanceof RequestRefusedError && error.retriable)
         throw isRepeat && mayPass ? new OutcomeUnknownError(topicName, error) : error
       })
       for (const [index, result] of results.entries())

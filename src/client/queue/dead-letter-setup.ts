@@ -17,7 +17,7 @@ import {
   describeConfigs,
   describeTopicSettings,
   ensureTopic,
-  isPermissionFault,
+  isPermissionError,
   RequestRefusedError,
   readBrokerSettings,
   requireOperation,
@@ -126,7 +126,7 @@ async function raiseSize(cluster: Cluster, topic: string, queues: readonly strin
     return true
   } catch (error) {
     // The worker reports each letter that does not fit.
-    if (isPermissionFault(error)) return false
+    if (isPermissionError(error)) return false
     throw error
   }
 }

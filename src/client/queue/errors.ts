@@ -12,7 +12,7 @@ export class QueueError extends RookeryError {
   }
 }
 
-/** Converts a fault of the client. A bug is returned as it is. */
+/** Converts an error of the client. A bug is returned as it is. */
 export function queueErrorOf(error: unknown): unknown {
   if (error instanceof QueueError || !(error instanceof RookeryError)) return error
   const { code, message } = describeForPrograms(error)

@@ -1,5 +1,5 @@
 /** `pause`, `resume` and `setLimits`. They store settings of a group, which would succeed with any name, so they check it first. */
-import { type Cluster, groupSettingsOf, isPermissionFault } from '../engine/index.ts'
+import { type Cluster, groupSettingsOf, isPermissionError } from '../engine/index.ts'
 import { groupLimitsOf, groupNameProblem, setGroupLimits, setGroupPaused } from '../jobs/index.ts'
 import { invalid } from './options.ts'
 import { markAsQueues } from './queue-topic.ts'
@@ -41,7 +41,7 @@ async function controlsOf(cluster: Cluster, groupId: string) {
   try {
     return groupLimitsOf(await groupSettingsOf(cluster, groupId))
   } catch (error) {
-    if (isPermissionFault(error)) return undefined
+    if (isPermissionError(error)) return undefined
     throw error
   }
 }

@@ -8,7 +8,7 @@ import {
   type ConfigEntry,
   describeConfigs,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   RequestRefusedError,
 } from '../engine/index.ts'
 import { groupLimitsOf } from '../jobs/index.ts'
@@ -127,7 +127,7 @@ export class GroupSettings {
     } catch (error) {
       if (!isLasting(error)) throw error
       // Each denial is a line in the broker's log.
-      if (isPermissionFault(error)) this.#refreshAtMs = Number.POSITIVE_INFINITY
+      if (isPermissionError(error)) this.#refreshAtMs = Number.POSITIVE_INFINITY
     }
   }
 }

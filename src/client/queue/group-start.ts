@@ -24,7 +24,7 @@ import {
   fetchCommittedOfMany,
   fetchShareOffsets,
   groupsOfTopic,
-  isPermissionFault,
+  isPermissionError,
   latest,
   listOffsets,
   RequestRefusedError,
@@ -104,7 +104,7 @@ export class GroupStart {
       await this.#store(wanted)
       if (isOnlyNow) this.#replaced ??= actual
     } catch (error) {
-      if (isPermissionFault(error) && (await this.#doesWithoutSetting())) return
+      if (isPermissionError(error) && (await this.#doesWithoutSetting())) return
       throw withGrants(error, this.#options, {
         purpose: wanted === 'earliest' ? 'begin with the oldest job' : 'skip the jobs that wait',
         grants: [['group', group, ['read', 'describeConfigs', 'alterConfigs']]],
@@ -305,6 +305,6 @@ function offsetsOf(cluster: Cluster, groupId: string): Promise<readonly ShareOff
 /** A group that is gone, or that this user may not see, has no offsets. */
 function unlessHidden(error: unknown): never[] {
   const isGone = error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND
-  if (isGone || isPermissionFault(error)) return []
+  if (isGone || isPermissionError(error)) return []
   throw error
 }

@@ -1,11 +1,11 @@
 import { maxTimerMs } from '../../foundation/base/index.ts'
-import { type CancelOutcome, type JobStatus, severalPartitionsFault } from '../../foundation/jobs/index.ts'
+import { type CancelOutcome, type JobStatus, severalPartitionsProblem } from '../../foundation/jobs/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import {
   type Cluster,
   ClusterUnreachableError,
   ensureScheduleTopic,
-  isConnectionFault,
+  isConnectionError,
   RequestRefusedError,
 } from '../engine/index.ts'
 import {
@@ -105,8 +105,8 @@ export class JobIds {
     const cluster = this.#cluster
     const isRaised = await hasJobIds(cluster)
     const name = await cluster.retrying(() => ensureScheduleTopic(cluster, this.#topic))
-    const fault = severalPartitionsFault(name, (await cluster.topic(name)).partitions.length)
-    if (fault !== undefined) throw new QueueError('CONFIG_INVALID', fault)
+    const problem = severalPartitionsProblem(name, (await cluster.topic(name)).partitions.length)
+    if (problem !== undefined) throw new QueueError('CONFIG_INVALID', problem)
     // An older leader would take the job, and ignore its options. It refuses a state record.
     if (!isRaised) await this.#records.probe()
     this.#isPrepared = true
@@ -147,5 +147,5 @@ export class JobIds {
 function mayPass(error: unknown): boolean {
   return error instanceof RequestRefusedError || error instanceof ClusterUnreachableError
     ? error.retriable
-    : isConnectionFault(error)
+    : isConnectionError(error)
 }

@@ -1,5 +1,5 @@
 import { type Acl, grantCommand } from '../../foundation/protocol/index.ts'
-import { isPermissionFault } from '../engine/index.ts'
+import { isPermissionError } from '../engine/index.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import type { WorkOptions } from './types.ts'
 
@@ -14,7 +14,7 @@ export interface Feature {
 
 /** Adds both remedies to a denial. Any other error is returned as it is. */
 export function withGrants(error: unknown, { sasl }: WorkOptions, { purpose, grants, otherwise }: Feature): unknown {
-  if (!isPermissionFault(error)) return error
+  if (!isPermissionError(error)) return error
   // Only the broker knows the name behind a token or a certificate.
   const user = sasl !== undefined && 'username' in sasl ? sasl.username : 'USER'
   const commands = grants.map((grant) => `\`${grantCommand(user, ...grant)}\``).join(' and ')

@@ -1,5 +1,5 @@
 import { scheduleSuffix } from '../../foundation/jobs/index.ts'
-import { type Cluster, describeTopicSettings, scheduleTargetFault } from '../engine/index.ts'
+import { type Cluster, describeTopicSettings, scheduleTargetProblem } from '../engine/index.ts'
 
 const checkIntervalMs = 5000
 /** A broker that is slow to answer must not hold up the jobs for other brokers. */
@@ -14,7 +14,7 @@ export class ScheduleWatch {
   readonly #target: string
   /** Monotonic time. Infinite until the queue has found its schedule topic. */
   #nextCheckMs = Number.POSITIVE_INFINITY
-  #fault: Error | undefined
+  #error: Error | undefined
   #checking: Promise<void> | undefined
 
   constructor(cluster: Cluster, target: string) {
@@ -24,13 +24,13 @@ export class ScheduleWatch {
 
   /** Call it when the schedule topic was seen with the right target. */
   confirm(): void {
-    this.#fault = undefined
+    this.#error = undefined
     this.#nextCheckMs = this.#cluster.platform.clock.monotonic() + checkIntervalMs
   }
 
   /** Undefined if no check is due. Otherwise the result rejects if the target is lost. After that, every call checks. */
   maybeCheck(): Promise<void> | undefined {
-    if (this.#fault === undefined && this.#cluster.platform.clock.monotonic() < this.#nextCheckMs) return undefined
+    if (this.#error === undefined && this.#cluster.platform.clock.monotonic() < this.#nextCheckMs) return undefined
     this.#checking ??= this.#check().finally(() => {
       this.#checking = undefined
     })
@@ -45,7 +45,7 @@ export class ScheduleWatch {
         resolve()
       })
     })
-    if (this.#fault !== undefined) throw this.#fault
+    if (this.#error !== undefined) throw this.#error
     this.confirm()
   }
 
@@ -55,6 +55,6 @@ export class ScheduleWatch {
     const [settings] = await describeTopicSettings(this.#cluster, topics, ['schedule.target']).catch(() => [])
     if (settings === undefined) return
     // The producer creates a deleted schedule topic again.
-    this.#fault = settings.errorCode === 0 ? scheduleTargetFault(this.#target, settings.own) : undefined
+    this.#error = settings.errorCode === 0 ? scheduleTargetProblem(this.#target, settings.own) : undefined
   }
 }

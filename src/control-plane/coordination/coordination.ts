@@ -41,7 +41,7 @@ export interface Coordination {
   readonly outage: Outage | undefined
   /**
    * Called in order with each change; `image` is `newImage` by then, and `delta.base` the image before. Listeners are
-   * added before `start`. One that throws is a fault.
+   * added before `start`. One that throws is an error.
    */
   onMetadata(listener: MetadataListener): void
   /**
@@ -50,7 +50,7 @@ export interface Coordination {
    */
   onCurrent(listener: (atMs: number) => void): void
   /** Quorum or storage is broken beyond repair in this process: the node must stop. */
-  onFault(listener: (error: Error) => void): void
+  onError(listener: (error: Error) => void): void
 
   /** Undefined until this run is registered. */
   readonly brokerEpoch: BrokerEpoch | undefined

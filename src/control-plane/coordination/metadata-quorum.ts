@@ -15,7 +15,7 @@ export interface MetadataQuorum {
   /** Once, before `start`. */
   listen(listener: QuorumListener): void
   /**
-   * Resolves when what is known to be committed has come to the listener. Rejects with the fault when it can't go on.
+   * Resolves when what is known to be committed has come to the listener. Rejects with the error when it can't go on.
    * ZooKeeper mode needs `registration` for the broker's znode.
    */
   start(registration?: BrokerRegistration): Promise<void>
@@ -31,12 +31,12 @@ export interface MetadataQuorum {
   ): Promise<ControllerResponse<ControllerRequests[Kind]['response']>>
   /** See `Coordination.pingZooKeeper`. */
   pingZooKeeper?(): Promise<boolean>
-  /** Transfers leadership to the most up-to-date voter. No effect without one, on a follower, or after a fault. */
+  /** Transfers leadership to the most up-to-date voter. No effect without one, on a follower, or after an error. */
   transferLeadership(): Promise<void>
   /** From now on a write that finds the disk full waits for room, where this node is the only voter. */
   waitForRoom(): void
   /**
-   * Resolves when nothing of it runs any more and its storage is closed. Harmless when called again, and after a fault.
+   * Resolves when nothing of it runs any more and its storage is closed. Harmless when called again, and after an error.
    */
   stop(): Promise<void>
 }
@@ -62,5 +62,5 @@ export interface QuorumListener {
   /** Called after a step has been fully handled on this node, and when `state` changes. */
   onChange(): void
   /** Called once on a fatal error. The process must exit to keep Raft's guarantees. */
-  onFault(error: Error): void
+  onError(error: Error): void
 }

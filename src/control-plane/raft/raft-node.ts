@@ -87,7 +87,7 @@ export class RaftNode {
   readonly #committedListeners: ((entries: readonly Entry[]) => void)[] = []
   readonly #leadershipListeners: ((leadership: Leadership) => void)[] = []
   readonly #snapshotListeners: ((snapshot: Snapshot) => void)[] = []
-  readonly #faultListeners: ((error: unknown) => void)[] = []
+  readonly #errorListeners: ((error: unknown) => void)[] = []
   readonly #leaderListeners: ((leaderId: NodeId | null) => void)[] = []
   readonly #fullDiskListeners: (() => void)[] = []
   readonly #stallListeners: (() => void)[] = []
@@ -100,7 +100,7 @@ export class RaftNode {
   #isRunning: boolean = false
   /** The present run of the loop, or the last one. */
   #loop: Promise<void> | undefined
-  #lifecycle: 'new' | 'running' | 'stopped' | 'faulted' = 'new'
+  #lifecycle: 'new' | 'running' | 'stopped' | 'problemed' = 'new'
   #stopped: Promise<void> | undefined
   #appliedIndex: LogIndex
   /** The term in which listeners believe that this node leads. */
@@ -146,7 +146,7 @@ export class RaftNode {
     this.#core.setContacts(options.contacts ?? [])
     this.#appliedIndex = log.snapshot.index
     this.#keptEntries = options.keptEntries
-    storage.onFailure((error) => this.#fault(error))
+    storage.onFailure((error) => this.#fail(error))
     storage.setFullDiskPolicy({
       mayWait: () => this.#lifecycle === 'running' && this.#mayWaitForRoom && this.#isOnlyVoter,
       onFull: (error) => {
@@ -238,7 +238,7 @@ export class RaftNode {
     this.#snapshotListeners.push(listener)
   }
 
-  /** From now on, a sole voter waits for room on a full disk. Before this call, a full disk is a fault. */
+  /** From now on, a sole voter waits for room on a full disk. Before this call, a full disk is an error. */
   waitForRoom(): void {
     this.#mayWaitForRoom = true
   }
@@ -251,7 +251,7 @@ export class RaftNode {
     this.#fullDiskListeners.push(listener)
   }
 
-  /** From now on, a write that lacks disk space or a file descriptor is a fault. */
+  /** From now on, a write that lacks disk space or a file descriptor is an error. */
   stopWaiting(): void {
     this.#storage.stopWaiting()
   }
@@ -271,18 +271,18 @@ export class RaftNode {
   }
 
   /** Called once, last, on a fatal error. The process must exit to keep Raft's guarantees. */
-  onFault(listener: (error: unknown) => void): void {
-    this.#faultListeners.push(listener)
+  onError(listener: (error: unknown) => void): void {
+    this.#errorListeners.push(listener)
   }
 
-  /** Resolves once the known committed entries are delivered. A sole voter leads by then. Throws on a fault. */
+  /** Resolves once the known committed entries are delivered. A sole voter leads by then. Throws on an error. */
   async start(): Promise<void> {
     assert(this.#lifecycle === 'new', 'a Raft node is started once')
     this.#lifecycle = 'running'
     const { snapshot } = this.#storage.log
-    let fault: unknown
-    this.onFault((error) => {
-      fault = error
+    let thrown: unknown
+    this.onError((error) => {
+      thrown = error
     })
     this.#guard(() => {
       if (snapshot.index > 0) this.#tell(this.#snapshotListeners, snapshot)
@@ -299,7 +299,7 @@ export class RaftNode {
     })
     this.#wake()
     await this.#loop
-    if (fault !== undefined) throw fault
+    if (thrown !== undefined) throw thrown
   }
 
   /**
@@ -312,7 +312,7 @@ export class RaftNode {
   }
 
   async #stop(): Promise<void> {
-    if (this.#lifecycle !== 'faulted') this.#end('stopped')
+    if (this.#lifecycle !== 'problemed') this.#end('stopped')
     this.#storage.stopWaiting()
     await this.#loop
     await this.#storage.close()
@@ -347,7 +347,7 @@ export class RaftNode {
       const forFollowers = Math.min(Math.max(index - this.#storage.log.snapshot.index, 1000), 10_000)
       await this.#storage.saveSnapshot(index, data, this.#keptEntries ?? (isFollowed ? forFollowers : 0))
     } catch (error) {
-      this.#fault(error)
+      this.#fail(error)
       throw error
     }
     this.#logger.info({ index, bytes: data.length }, 'raft snapshot taken')
@@ -506,7 +506,7 @@ export class RaftNode {
         }
       }
     } catch (error) {
-      this.#fault(error)
+      this.#fail(error)
     } finally {
       this.#isRunning = false // synchronously: a wake-up before the promise settles would be lost
     }
@@ -643,18 +643,18 @@ export class RaftNode {
     try {
       work()
     } catch (error) {
-      this.#fault(error)
+      this.#fail(error)
     }
   }
 
-  #fault(error: unknown): void {
+  #fail(error: unknown): void {
     if (this.#lifecycle !== 'running') return
     this.#logger.error({ error }, 'raft node stopped by an error')
-    this.#end('faulted')
-    this.#tell(this.#faultListeners, error)
+    this.#end('problemed')
+    this.#tell(this.#errorListeners, error)
   }
 
-  #end(lifecycle: 'stopped' | 'faulted'): void {
+  #end(lifecycle: 'stopped' | 'problemed'): void {
     this.#lifecycle = lifecycle
     this.#ticker.stop()
     this.#sayFarewell()

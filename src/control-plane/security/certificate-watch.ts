@@ -152,7 +152,7 @@ export class CertificateWatch {
     const [own] = this.#identity.chain
     if (own === undefined || own === this.#lastExpired || own.validToDate.getTime() > time.clock.now()) return
     this.#lastExpired = own
-    // Without a valid one, `#warnOfExpiry` reports the fault.
+    // Without a valid one, `#warnOfExpiry` reports the problem.
     const renewed = await load(this.#loaded, this.#options).catch(() => undefined)
     if (renewed === undefined) return
     this.#identity = renewed
@@ -190,7 +190,7 @@ export class CertificateWatch {
   async #standInFor({ config: { trustStore, clientAuth }, contents }: Snapshot): Promise<TlsIdentity | undefined> {
     const loaded = this.#loaded
     if (clientAuth === 'none' || pathOf(trustStore) === pathOf(loaded.config.trustStore)) return undefined
-    // The fault may be in the key store alone.
+    // The problem may be in the key store alone.
     const mixed = { config: { ...loaded.config, trustStore }, contents: new Map([...contents, ...loaded.contents]) }
     return await load(mixed, this.#options).catch(() => ({
       ...this.#identity,
@@ -255,7 +255,7 @@ async function snapshotOf(given: TlsConfig, { files }: CertificateWatchOptions):
   for (const store of [config.keyStore, config.trustStore]) {
     if (store?.location === undefined) continue
     const path = resolve(store.location.text)
-    const bytes = await files.readFile(path, maxStoreBytes).catch(() => undefined) // `load` reports the fault
+    const bytes = await files.readFile(path, maxStoreBytes).catch(() => undefined) // `load` reports the problem
     if (bytes !== undefined) contents.set(path, bytes)
   }
   return { config, contents }

@@ -69,7 +69,7 @@ export interface ParsedConfig extends TopicDefaults, SaslConfig {
   /** Listeners of the metadata quorum. Empty on a broker-only node, and on a single node that was given none. */
   readonly controllerListeners: readonly ListenerConfig[]
   /** Set if the controller listener stays closed for its lack of a login. It stops the start if the cluster has other nodes. */
-  readonly closedListenerFault: ConfigProblem | undefined
+  readonly closedListenerProblem: ConfigProblem | undefined
   /** Empty if this node serves no schema registry. */
   readonly schemaRegistryListeners: readonly SchemaRegistryListener[]
   /** The listeners that have TLS, by name. */
@@ -194,11 +194,11 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
         )
   // Kafka's examples for one broker name no other controller, so nobody needs that port. Only the metadata can tell otherwise.
   const mayClose = !needsPeers && listeners.controllerSecurity?.protocol === 'PLAINTEXT'
-  const closedListenerFault = mayClose ? ofOpenListener[0] : undefined
-  const closesOpenListener = closedListenerFault !== undefined
+  const closedListenerProblem = mayClose ? ofOpenListener[0] : undefined
+  const closesOpenListener = closedListenerProblem !== undefined
   if (closesOpenListener) {
     const effect = 'stays closed, so this node starts only if its cluster has no other node'
-    warnings.push(`${listeners.controllerSecurity!.name} ${effect}. ${closedListenerFault.message}`)
+    warnings.push(`${listeners.controllerSecurity!.name} ${effect}. ${closedListenerProblem.message}`)
   } else problems.push(...ofOpenListener)
   if (unreadable.size === 0) checkLikelyMistakes(values, given, { isAlone: runsAlone, nodeId }, { problems, warnings })
   if (problems.length > 0) throw new ConfigError(problems)
@@ -216,7 +216,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     metadataLogDir,
     listeners: Object.freeze(listeners.client),
     controllerListeners: Object.freeze(isClosed || closesOpenListener ? [] : listeners.controller),
-    closedListenerFault,
+    closedListenerProblem,
     schemaRegistryListeners,
     listenerTls,
     controllerPeers,
@@ -238,13 +238,13 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
 
 /** Throws `ConfigError` if other nodes need the controller listener that this node keeps closed. `nodeIds` are from the metadata. */
 export function requireNoOtherNode(
-  { nodeId, closedListenerFault: fault }: Pick<ParsedConfig, 'nodeId' | 'closedListenerFault'>,
+  { nodeId, closedListenerProblem: problem }: Pick<ParsedConfig, 'nodeId' | 'closedListenerProblem'>,
   nodeIds: readonly number[],
 ): void {
   const otherId = nodeIds.find((id) => id !== nodeId)
-  if (fault === undefined || otherId === undefined) return
+  if (problem === undefined || otherId === undefined) return
   throw new ConfigError([
-    { ...fault, message: `Node ${otherId} needs this node's controller listener. ${fault.message}` },
+    { ...problem, message: `Node ${otherId} needs this node's controller listener. ${problem.message}` },
   ])
 }
 

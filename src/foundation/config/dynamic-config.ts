@@ -175,7 +175,7 @@ export function validateDynamicConfig(
   { before = new Map(), inherited = new Map(), values }: ChangeContext = {},
 ): { readonly message: string } | undefined {
   for (const [name, text] of texts) {
-    const message = before.get(name) === text ? undefined : (loginFault(name, values) ?? faultOf(name, text))
+    const message = before.get(name) === text ? undefined : (loginProblem(name, values) ?? problemOf(name, text))
     if (message !== undefined) return { message }
   }
   const earlier = lockOutsUnder(new Map([...inherited, ...before]), values).map(({ key }) => key)
@@ -183,7 +183,7 @@ export function validateDynamicConfig(
 }
 
 /** A removed user or a new key address that is only stored would look like a change that worked. */
-function loginFault(name: string, values: BrokerValues | undefined): string | undefined {
+function loginProblem(name: string, values: BrokerValues | undefined): string | undefined {
   if (values === undefined || !namesSasl(name)) return undefined
   const protocols = `,${values.listenerSecurityProtocolMap.replace(/\s/g, '').toUpperCase()}`
   const hasSasl = values.listeners.some((each) => protocols.includes(`,${each.split(':')[0]!.toUpperCase()}:SASL_`))
@@ -195,7 +195,7 @@ function loginFault(name: string, values: BrokerValues | undefined): string | un
 /** Kafka's limit for a stored name or value: older versions of DescribeConfigs cannot carry more. */
 const maxStoredBytes = 32_767
 
-function faultOf(name: string, text: string): string | undefined {
+function problemOf(name: string, text: string): string | undefined {
   // The broker checks changes to a listener's stores. Other TLS keys would only be stored, and seem to be obeyed.
   const isFixedTls = namesTls(withoutListener(name)) && listenerOfStoreKey(name) === undefined
   const key = listenerLimitKey(name) ?? brokerKeyByName.get(isFixedTls ? withoutListener(name) : name)

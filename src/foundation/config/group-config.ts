@@ -99,7 +99,7 @@ export function validateGroupOverrides(
   values: BrokerValues,
 ): { readonly message: string } | undefined {
   for (const [name, text] of overrides) {
-    const message = before.get(name) === text ? undefined : faultOf(name, text, values)
+    const message = before.get(name) === text ? undefined : problemOf(name, text, values)
     if (message !== undefined) return { message }
   }
   for (const keys of heartbeatsAndSessions) {
@@ -111,7 +111,7 @@ export function validateGroupOverrides(
   return undefined
 }
 
-function faultOf(name: string, text: string, values: BrokerValues): string | undefined {
+function problemOf(name: string, text: string, values: BrokerValues): string | undefined {
   const key = keyByName.get(name)
   if (key === undefined) return `Unknown group config ${shortened(name)}${hintFor(name)}`
   const value = key.parse(text)?.value

@@ -115,11 +115,11 @@ export function checkLikelyMistakes(
     if (setting?.source !== 'file' && setting?.source !== 'environment') continue
     if (!misread.test(setting.text.trim())) continue
     const rule = 'quotes, ~, $ and a comment after a value are taken literally, and a file needs \\\\ for a backslash'
-    const fault = `${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`
-    if (key === 'broker.rack') warnings.push(fault)
+    const problem = `${key} (${setting.location}) is read as ${shortened(setting.text)}: ${rule}`
+    if (key === 'broker.rack') warnings.push(problem)
     else {
       const remedy = `If the node has run before, its data is in "${setting.text.trim()}". Move it before you correct the setting, or name that directory with --override ${key}=…`
-      problems.push({ key, message: `${fault}. ${remedy}` })
+      problems.push({ key, message: `${problem}. ${remedy}` })
     }
   }
 }

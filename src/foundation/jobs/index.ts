@@ -22,7 +22,7 @@ export {
   parseStateValue,
   type QueuedJob,
   type StateKind,
-  severalPartitionsFault,
+  severalPartitionsProblem,
   stateKey,
   stateName,
 } from './job-options.ts'

@@ -88,7 +88,7 @@ export function parseStateValue(text: string): Readonly<Record<string, unknown>>
 }
 
 /** The records about one job have different keys, and only one partition keeps them in order. */
-export function severalPartitionsFault(scheduleTopic: string, partitionCount: number): string | undefined {
+export function severalPartitionsProblem(scheduleTopic: string, partitionCount: number): string | undefined {
   if (partitionCount <= 1) return undefined
   return `Unique and tracked jobs and state records need a schedule topic with one partition, and ${scheduleTopic} has ${partitionCount}. Use another queue, or delete ${scheduleTopic} once it has no pending jobs`
 }

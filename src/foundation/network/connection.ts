@@ -365,15 +365,15 @@ export class Connection implements ConnectionFacts {
     if (kind.isAppend) this.#inFlight.enterWindow(request)
     response.then(
       (given) => this.#settleLater(request, given),
-      (fault) => this.#settleLater(request, { close: 'The request failed', fault }),
+      (error) => this.#settleLater(request, { close: 'The request failed', error }),
     )
   }
 
   #handle(frame: Buffer): RequestResult | Promise<RequestResult> {
     try {
       return this.#conversation!.handle(frame)
-    } catch (fault) {
-      return { close: 'The request failed', fault }
+    } catch (error) {
+      return { close: 'The request failed', error }
     }
   }
 

@@ -45,7 +45,7 @@ export { FrameReader } from './frame-reader.ts'
 export { limitConnections } from './http-connection-limit.ts'
 export { brokerSoftwareName, type ClientSecurity, KafkaClient, type KafkaClientOptions } from './kafka-client.ts'
 export { KafkaServer, type ServerThreads } from './kafka-server.ts'
-export { hostNameOf, isForeignName, isFromReboundPage, otherSiteFault } from './other-site.ts'
+export { hostNameOf, isForeignName, isFromReboundPage, otherSiteProblem } from './other-site.ts'
 export type {
   CloseResult,
   ConnectionFacts,

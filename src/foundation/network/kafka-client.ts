@@ -73,7 +73,7 @@ interface Pending {
 
 /**
  * One outbound connection: requests by their declarations, answers in order. It knows no cluster and retries nothing.
- * After the first fault every request on it fails with that fault: connect again.
+ * After the first error every request on it fails with that error: connect again.
  */
 export class KafkaClient {
   readonly #options: KafkaClientOptions
@@ -87,7 +87,7 @@ export class KafkaClient {
   readonly #pending: Pending[] = []
   #correlationId = 0
   #receivedBytes = 0
-  #fault: KafkaClientError | undefined
+  #error: KafkaClientError | undefined
   #renewalTimer: Timer | undefined
   #isRenewalDue = false
   /** Set while the login is renewed: the sends that wait for it, oldest first. */
@@ -124,7 +124,7 @@ export class KafkaClient {
 
   /** False once a request can only fail. */
   get isOpen(): boolean {
-    return this.#fault === undefined
+    return this.#error === undefined
   }
 
   /** True if no request waits for its response. */
@@ -175,7 +175,7 @@ export class KafkaClient {
     version: number,
     body: MessageInput<Request>,
   ): void {
-    if (this.#fault !== undefined) throw this.#fault
+    if (this.#error !== undefined) throw this.#error
     const held = this.#renewIfDue()
     if (held === undefined) this.#send(api, version, body)
     else held.push(() => this.isOpen && this.#send(api, version, body))
@@ -194,8 +194,8 @@ export class KafkaClient {
       this.#held.push(() => this.close())
       return
     }
-    this.#fault ??= new KafkaClientError('The connection was closed')
-    this.#rejectAll(this.#fault)
+    this.#error ??= new KafkaClientError('The connection was closed')
+    this.#rejectAll(this.#error)
     this.#socket.end()
   }
 
@@ -205,7 +205,7 @@ export class KafkaClient {
     const { errorCode } = await this.#request(apis.ApiVersions, 5, body, timeoutMs)
     if (errorCode === ErrorCode.NONE) return
     this.#fail(`This address does not lead to node ${expected.nodeId} of cluster ${expected.clusterId}`)
-    throw this.#fault
+    throw this.#error
   }
 
   /** A failure closes the connection. */
@@ -220,8 +220,8 @@ export class KafkaClient {
         this.#isRenewalDue = true
       })
     } catch (error) {
-      this.#fault ??= new KafkaClientError(messageOf(error), { cause: error })
-      this.#rejectAll(this.#fault)
+      this.#error ??= new KafkaClientError(messageOf(error), { cause: error })
+      this.#rejectAll(this.#error)
       this.#socket.destroy()
       throw error
     }
@@ -253,7 +253,7 @@ export class KafkaClient {
     const response = deferred<MessageType<Response>>()
     held.push(() => {
       try {
-        if (this.#fault !== undefined) throw this.#fault
+        if (this.#error !== undefined) throw this.#error
         this.#await(api, version, this.#send(api, version, body), timeoutMs, response)
       } catch (error) {
         response.reject(error)
@@ -268,7 +268,7 @@ export class KafkaClient {
     body: MessageInput<Request>,
     timeoutMs: number,
   ): Promise<MessageType<Response>> {
-    if (this.#fault !== undefined) return Promise.reject(this.#fault)
+    if (this.#error !== undefined) return Promise.reject(this.#error)
     const response = deferred<MessageType<Response>>()
     this.#await(api, version, this.#send(api, version, body), timeoutMs, response)
     return response.promise
@@ -302,7 +302,7 @@ export class KafkaClient {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#fault !== undefined) return
+    if (this.#error !== undefined) return
     this.#receivedBytes += chunk.length
     try {
       this.#reader.push(chunk)
@@ -335,21 +335,21 @@ export class KafkaClient {
   }
 
   #fail(message: string, details?: { cause?: unknown; isTimeout?: boolean }): void {
-    if (this.#fault !== undefined) return
+    if (this.#error !== undefined) return
     const { host, port } = this.#options
-    this.#fault = new KafkaClientError(`${host}:${port}: ${message}`, details)
+    this.#error = new KafkaClientError(`${host}:${port}: ${message}`, details)
     // A commit has no sequence number. If it arrived after a later one on the next connection, it would undo that one.
     const hasCommit = this.#pending.some(({ api }) => api === apis.OffsetCommit)
-    this.#rejectAll(this.#fault)
+    this.#rejectAll(this.#error)
     if (hasCommit && this.#socket.discard !== undefined) this.#socket.discard()
     else this.#socket.destroy()
   }
 
-  #rejectAll(fault: KafkaClientError): void {
+  #rejectAll(error: KafkaClientError): void {
     this.#renewalTimer?.cancel()
     for (const { timer, response } of this.#pending) {
       timer?.cancel()
-      response.reject(fault)
+      response.reject(error)
     }
     this.#pending.length = 0
   }

@@ -5,7 +5,7 @@ import { ipAddressOf } from '../base/index.ts'
  * The reason to refuse a request that another site has made. Following a link is allowed. Browsers send Sec-Fetch-Site only to
  * HTTPS and loopback, so Origin is the fallback. A proxy that replaces Host looks the same, so the text names both headers.
  */
-export function otherSiteFault({
+export function otherSiteProblem({
   'sec-fetch-site': site,
   'sec-fetch-dest': destination,
   origin,

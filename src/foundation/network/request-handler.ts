@@ -108,7 +108,7 @@ export interface CloseResult {
   /** More for the log line: api key, version, client id. */
   readonly details?: Readonly<Record<string, unknown>>
   /** The exception, if the cause is a bug in the broker. */
-  readonly fault?: unknown
+  readonly error?: unknown
   /** Sent as it is before the connection closes. */
   readonly farewell?: Uint8Array
   /** The handler has logged the reason itself. */

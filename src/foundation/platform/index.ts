@@ -120,7 +120,7 @@ export { releaseVersion } from './real/release-version.ts'
 export { createRealThreads } from './real/threads/threads.ts'
 export {
   type AcceptTls,
-  certificateFault,
+  certificateProblem,
   loadAcceptTls,
   loadTlsIdentity,
   selfSignedCertificate,

@@ -84,7 +84,7 @@ export interface Random {
 }
 
 /**
- * Files. A path is absolute. Every fault is a `FileError` with the operation, the path and the system's code
+ * Files. A path is absolute. Every error is a `FileError` with the operation, the path and the system's code
  * (ENOSPC, EIO, ENOENT ...). Written data is durable only after `sync` of the file, and a file's name (created,
  * renamed, removed) only after `syncDirectory` of its directory: the simulated disk forgets the rest at a crash.
  *
@@ -191,7 +191,7 @@ export interface FileHandle {
   /** Current size. */
   sizeSync(): number
   /**
-   * Writes all of `chunks`, one after the other, from `position`. After a fault any part of them may be in the file.
+   * Writes all of `chunks`, one after the other, from `position`. After an error any part of them may be in the file.
    */
   writeSync(chunks: readonly Uint8Array[], position: number): void
   write(chunks: readonly Uint8Array[], position: number): Promise<void>

@@ -5,7 +5,7 @@ export interface SchemaFormat<Schema> {
   /** Makes only the checks that the other operations need, because another registry may have stored the text. */
   read(source: SchemaSource): Schema
   /**
-   * Makes the remaining checks of a new schema, which Confluent's registry omits. `onFlaw` gets each fault, and by default
+   * Makes the remaining checks of a new schema, which Confluent's registry omits. `onFlaw` gets each problem, and by default
    * throws. A message names no line, so a flaw has the same message in the schema's next version.
    */
   check(schema: Schema, onFlaw?: (message: string) => void): void

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../client/engine/index.ts'
-import { connectionFaultText, UnconfirmedViewError } from '../../client/engine/index.ts'
+import { connectionErrorText, UnconfirmedViewError } from '../../client/engine/index.ts'
 import { counted, RookeryError, zeroUuid } from '../../foundation/base/index.ts'
 import { offsetsTopic } from '../../foundation/config/index.ts'
 import { type ObjectStore, ObjectStoreError, pause } from '../../foundation/platform/index.ts'
@@ -170,7 +170,7 @@ export class Backup {
         } catch (error) {
           if (!(error instanceof RookeryError) || error instanceof ClusterLostError) throw error
           if (this.follower.isStopped) return
-          this.#options.onNotice(`The backup is unfinished, and is tried again: ${connectionFaultText(error)}`)
+          this.#options.onNotice(`The backup is unfinished, and is tried again: ${connectionErrorText(error)}`)
           dueMs = clock.monotonic() + Math.min(intervalMs, retryMs)
           // The other partitions' records are safe then, and a restore finds them.
           await this.#records.flush().catch(() => undefined)

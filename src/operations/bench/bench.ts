@@ -1,4 +1,4 @@
-import { type Cluster, connectionFaultText, describeLoad } from '../../client/engine/index.ts'
+import { type Cluster, connectionErrorText, describeLoad } from '../../client/engine/index.ts'
 import { addressText, allFinished, RookeryError } from '../../foundation/base/index.ts'
 import { pauseUnlessAborted, within } from '../../foundation/platform/index.ts'
 import { BenchTopic } from './bench-topic.ts'
@@ -78,19 +78,19 @@ export async function runBench(cluster: Cluster, options: BenchOptions): Promise
   const topic = new BenchTopic(cluster)
   const run = new Run(cluster, options, settings, topic)
   const startedAt = new Date(cluster.platform.clock.now()).toISOString()
-  const faults: unknown[] = []
+  const errors: unknown[] = []
   try {
     await topic.create(settings)
     options.onTopic(topic.name)
     await run.measure()
   } catch (error) {
-    faults.push(error)
+    errors.push(error)
   }
-  await topic.delete().catch((error: unknown) => faults.push(error))
+  await topic.delete().catch((error: unknown) => errors.push(error))
   const findings = run.findings()
-  const bug = faults.find((fault) => !(fault instanceof RookeryError))
+  const bug = errors.find((thrown) => !(thrown instanceof RookeryError))
   if (bug !== undefined) throw bug
-  const error = faults.length === 0 ? null : faults.map(connectionFaultText).join('. ')
+  const error = errors.length === 0 ? null : errors.map(connectionErrorText).join('. ')
   if (error !== null && findings.steps.length === 0 && !options.signal.aborted) throw new BenchError(error)
   const bootstrapServers = options.bootstrapServers ?? metadata.brokers.map(addressText).join()
   return { startedAt, bootstrapServers, clusterId: metadata.clusterId, brokers, settings, ...findings, error }

@@ -1,6 +1,6 @@
 /** The one list of all that a cluster holds, and of what a mirror and a backup do with each kind. */
 import type { Cluster } from '../../client/engine/index.ts'
-import { describeConfigs, isMissingApi, isPermissionFault, RequestRefusedError } from '../../client/engine/index.ts'
+import { describeConfigs, isMissingApi, isPermissionError, RequestRefusedError } from '../../client/engine/index.ts'
 import { ErrorCode } from '../../foundation/protocol/index.ts'
 
 interface StateKind {
@@ -65,7 +65,7 @@ export async function readState<T>(
   } catch (error) {
     if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED) return []
     if (isMissingApi(error)) return 'unserved'
-    if (isPermissionFault(error)) return 'denied'
+    if (isPermissionError(error)) return 'denied'
     throw error
   }
 }

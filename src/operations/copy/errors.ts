@@ -1,6 +1,6 @@
 import {
   ClusterUnreachableError,
-  isConnectionFault,
+  isConnectionError,
   RequestRefusedError,
   UnknownTopicError,
 } from '../../client/engine/index.ts'
@@ -17,5 +17,5 @@ export class MirrorError extends RookeryError {
 export function isTransient(error: unknown): boolean {
   if (error instanceof ObjectStoreError) return error.retriable
   if (error instanceof RequestRefusedError) return error.retriable || error.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
-  return isConnectionFault(error) || error instanceof ClusterUnreachableError || error instanceof UnknownTopicError
+  return isConnectionError(error) || error instanceof ClusterUnreachableError || error instanceof UnknownTopicError
 }

@@ -112,13 +112,13 @@ export class FollowedPartition implements FollowedTopicPartition {
     this.#wantedStartOffset = Math.max(this.#wantedStartOffset, logStartOffset)
     this.#noteSourceEnd(highWatermark, nowMs)
     this.noteCopied(this.copiedOffset!)
-    const { bytes, baseOffset, endOffset, lastEpoch, firstHole, fault } = wholeBatchesOf(
+    const { bytes, baseOffset, endOffset, lastEpoch, firstHole, problem } = wholeBatchesOf(
       fetched.records ?? noBytes,
       fetchOffset,
     )
     if (bytes.length === 0) {
-      if (fault !== undefined) {
-        const text = fault === 'magic' ? 'has a format from before Kafka 0.11' : 'is damaged'
+      if (problem !== undefined) {
+        const text = problem === 'magic' ? 'has a format from before Kafka 0.11' : 'is damaged'
         return this.#stopped({ cause: 'old-format', reason: `The source's batch at offset ${fetchOffset} ${text}` })
       }
       // An empty source needs a copy that ends where it does. With records, the first batch may begin earlier.

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../client/engine/index.ts'
-import { connectionFaultText, fetchRaw, type RawPartition, RequestRefusedError } from '../../client/engine/index.ts'
+import { connectionErrorText, fetchRaw, type RawPartition, RequestRefusedError } from '../../client/engine/index.ts'
 import {
   freeBuffer,
   type Offset,
@@ -241,7 +241,7 @@ export class Follower {
     } catch (error) {
       if (this.#isStopped) return
       if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
-      this.waitingFor = connectionFaultText(error)
+      this.waitingFor = connectionErrorText(error)
     }
   }
 
@@ -424,7 +424,7 @@ export class Follower {
   }
 
   #fail(each: FollowedPartition, error: unknown): void {
-    if (isTransient(error)) this.waitingFor = connectionFaultText(error)
+    if (isTransient(error)) this.waitingFor = connectionErrorText(error)
     else if (error instanceof RookeryError) this.#halt(each, { cause: 'refused', reason: error.message })
     else throw error
   }

@@ -7,7 +7,7 @@ import {
   fetchCommitted,
   fetchCommittedOfMany,
   type GroupListing,
-  isPermissionFault,
+  isPermissionError,
   listAllGroups,
   noFence,
   RequestRefusedError,
@@ -72,7 +72,7 @@ export async function forEachGroup(
       await read(groupId, group !== undefined && isActive(group.state))
     } catch (error) {
       if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
-      if (onDenied === undefined || !isPermissionFault(error)) throw error
+      if (onDenied === undefined || !isPermissionError(error)) throw error
       onDenied(groupId)
     }
   })

@@ -5,7 +5,7 @@ import {
   alterConfigs,
   describeConfigs,
   groupsWithConfigs,
-  isPermissionFault,
+  isPermissionError,
   listAllGroups,
 } from '../../client/engine/index.ts'
 import { forEachBounded } from '../../foundation/base/index.ts'
@@ -60,7 +60,7 @@ export async function ownSettingsOf(cluster: Cluster, groupId: string): Promise<
       entries.flatMap(({ key, value, source }) => (source === 'group' && value !== null ? [[key, value]] : [])),
     )
   } catch (error) {
-    if (isPermissionFault(error)) return null
+    if (isPermissionError(error)) return null
     throw error
   }
 }

@@ -108,7 +108,7 @@ export {
   setMirrorState,
   setTopicSettings,
   sourceIdOf,
-  targetFaultOf,
+  targetProblemOf,
   topicPartitionsOf,
   weakeningsOf,
 } from './target-topics.ts'

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../client/engine/index.ts'
-import { connectionFaultText, latest, tryListOffsets } from '../../client/engine/index.ts'
+import { connectionErrorText, latest, tryListOffsets } from '../../client/engine/index.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../foundation/base/index.ts'
 import { pause } from '../../foundation/platform/index.ts'
 import { isTransient } from './errors.ts'
@@ -47,7 +47,7 @@ export async function reachableEndOffsets(
     else
       failures.set(
         topicPartition.topic,
-        result === undefined ? `${partitionName(topicPartition)} is gone` : connectionFaultText(result),
+        result === undefined ? `${partitionName(topicPartition)} is gone` : connectionErrorText(result),
       )
   }
   for (const topicPartition of topicPartitions)

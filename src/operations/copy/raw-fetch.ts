@@ -59,7 +59,7 @@ export interface WholeBatches {
   /** The first offset from `fetchOffset` on whose record is missing; Infinity if none is. */
   readonly firstHole: Offset
   /** A batch that cannot be copied follows `bytes`. */
-  readonly fault: 'magic' | 'length' | undefined
+  readonly problem: 'magic' | 'length' | undefined
 }
 
 export function wholeBatchesOf(records: Buffer, fetchOffset: Offset): WholeBatches {
@@ -68,8 +68,8 @@ export function wholeBatchesOf(records: Buffer, fetchOffset: Offset): WholeBatch
   for (let at = 0; ; at += view.sizeBytes) {
     const check = checkBatchShape(records, at, records.length)
     if (check !== 'ok') {
-      const fault = check === 'magic' || check === 'length' ? check : undefined
-      return { bytes: records.subarray(0, at), baseOffset, endOffset, lastEpoch, firstHole, fault }
+      const problem = check === 'magic' || check === 'length' ? check : undefined
+      return { bytes: records.subarray(0, at), baseOffset, endOffset, lastEpoch, firstHole, problem }
     }
     view.moveTo(records, at)
     if (at === 0) baseOffset = view.baseOffset

@@ -1,5 +1,5 @@
 import type { BrokerConnection, Cluster } from '../../client/engine/index.ts'
-import { expectNoError, isPermissionFault, noFence, type WriteFence } from '../../client/engine/index.ts'
+import { expectNoError, isPermissionError, noFence, type WriteFence } from '../../client/engine/index.ts'
 import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../foundation/base/index.ts'
 import { apis, coordinatorKeyTypes, ErrorCode, isStorable } from '../../foundation/protocol/index.ts'
 
@@ -140,7 +140,7 @@ export class ShareStates {
         return await work(await cluster.broker(nodeId), request, only)
       })
     } catch (error) {
-      if (!isPermissionFault(error)) throw error
+      if (!isPermissionError(error)) throw error
       this.#isDenied = true
       return null
     }

@@ -1,4 +1,4 @@
-import { isMissingApi, isPermissionFault } from '../../client/engine/index.ts'
+import { isMissingApi, isPermissionError } from '../../client/engine/index.ts'
 import { CorruptBatchError } from '../../foundation/protocol/index.ts'
 import { MirrorError } from '../copy/index.ts'
 
@@ -50,7 +50,7 @@ export async function unlessDenied(
     return await find()
   } catch (error) {
     const effect = `The ${subject} could not be checked`
-    if (isPermissionFault(error)) return [warning('permission', subject, effect, error.message)]
+    if (isPermissionError(error)) return [warning('permission', subject, effect, error.message)]
     if (isMissingApi(error) || error instanceof CorruptBatchError)
       return [warning('cluster', subject, effect, (error as Error).message)]
     throw error

@@ -3,7 +3,7 @@ import {
   describeMembership,
   expectNoError,
   type GroupListing,
-  isPermissionFault,
+  isPermissionError,
   listAllGroups,
 } from '../../client/engine/index.ts'
 import { forEachBounded, nameText } from '../../foundation/base/index.ts'
@@ -100,7 +100,7 @@ async function assignedTopicsOf(cluster: Cluster, groupId: string): Promise<stri
     return state === 'Assigning' ? undefined : topicPartitions.map(({ topic }) => topic)
   } catch (error) {
     // The group reads a topic that this user may not describe, and maybe others.
-    if (isPermissionFault(error)) return undefined
+    if (isPermissionError(error)) return undefined
     throw error
   }
 }

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../client/engine/index.ts'
-import { connectionFaultText } from '../../client/engine/index.ts'
+import { connectionErrorText } from '../../client/engine/index.ts'
 import { counted, type Offset, partitionName } from '../../foundation/base/index.ts'
 import { isFinishedCopy } from '../../foundation/config/index.ts'
 import {
@@ -95,7 +95,7 @@ export async function mirrorStatus(
       let copied: Offset = settings?.promotedOffsets.length ? movedEndOf(settings, topicPartition.partition) : 0
       if (point instanceof Error)
         add(
-          `${partitionName(topicPartition)}: ${connectionFaultText(point)}`,
+          `${partitionName(topicPartition)}: ${connectionErrorText(point)}`,
           'Check both clusters with `rookery doctor`',
         )
       else if (point !== undefined && 'cause' in point)

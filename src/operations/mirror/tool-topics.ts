@@ -1,6 +1,6 @@
 /** Recognizes the topics in which Kafka Connect and schema registries keep their state. Users choose those topics' names. */
 
-import { type Cluster, isPermissionFault } from '../../client/engine/index.ts'
+import { type Cluster, isPermissionError } from '../../client/engine/index.ts'
 import { forEachBounded } from '../../foundation/base/index.ts'
 import { CorruptBatchError } from '../../foundation/protocol/index.ts'
 import { type DescribedTopic, policiesOf, topicPartitionsOf } from '../copy/index.ts'
@@ -36,7 +36,7 @@ export async function toolTopicsOf(
       kinds.set(topic.name, 'unknown')
     } catch (error) {
       if (error instanceof CorruptBatchError) kinds.set(topic.name, 'unknown')
-      else if (!isPermissionFault(error)) throw error
+      else if (!isPermissionError(error)) throw error
     }
   })
   return kinds

@@ -2,7 +2,7 @@ import type { Cluster, TopicMetadata } from '../../client/engine/index.ts'
 import {
   askQuorum,
   clientSoftware,
-  isPermissionFault,
+  isPermissionError,
   listReassignments,
   type OngoingReassignment,
   type Placement,
@@ -99,7 +99,7 @@ async function readReplicas(cluster: Cluster, topics: readonly string[] | null) 
     cluster
       .retrying(() => listReassignments(cluster))
       .catch((error: unknown) => {
-        if (isPermissionFault(error)) return []
+        if (isPermissionError(error)) return []
         throw error
       })
   for (let before = await list(); ;) {

@@ -1,5 +1,5 @@
 import { listAcls } from '../../client/engine/admin/acls/index.ts'
-import { type Cluster, isPermissionFault, RequestRefusedError, readBrokerSettings } from '../../client/engine/index.ts'
+import { type Cluster, isPermissionError, RequestRefusedError, readBrokerSettings } from '../../client/engine/index.ts'
 import { isTrue } from '../../foundation/base/index.ts'
 import { type Acl, aclCovers, ErrorCode } from '../../foundation/protocol/index.ts'
 
@@ -23,7 +23,7 @@ export class Grants {
     } catch (error) {
       if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED)
         return new Grants([], { isEnabled: false, superUsers: [], allowsWithoutAcl: true })
-      if (isPermissionFault(error)) return undefined
+      if (isPermissionError(error)) return undefined
       throw error
     }
   }

@@ -8,7 +8,7 @@ import type { RequestContext } from '../api.ts'
  * The reason to refuse a change of the connection limits, if it bans its sender or a broker. The sender could not take it
  * back, and the broker could not replicate. The controller does not know the sender's address, so the broker checks this.
  */
-export function lockOutFault(
+export function lockOutProblem(
   request: AlterConfigRequest,
   { connection, services }: RequestContext,
 ): string | undefined {
@@ -20,12 +20,12 @@ export function lockOutFault(
   const isBanned = (address: string, texts: typeof before) =>
     connectionLimitOf(address, texts, services.config.values) === 0
   const getsBanned = (address: string) => isBanned(address, after) && !isBanned(address, before)
-  const fault = (address: string, owner: string) =>
+  const problemOf = (address: string, owner: string) =>
     `The connection limits would ban ${address}, ${owner}: expected at least 1 for it in max.connections.per.ip.overrides`
-  if (getsBanned(connection.remoteAddress)) return fault(connection.remoteAddress, 'which sends this request')
+  if (getsBanned(connection.remoteAddress)) return problemOf(connection.remoteAddress, 'which sends this request')
   for (const { brokerId, endpoints } of image.cluster.size > 1 ? image.cluster.brokers() : []) {
     const banned = endpoints.find(({ host }) => ipAddressOf(host) !== undefined && getsBanned(host))
-    if (banned !== undefined) return fault(banned.host, `the address of broker ${brokerId}`)
+    if (banned !== undefined) return problemOf(banned.host, `the address of broker ${brokerId}`)
   }
   return undefined
 }

@@ -1,4 +1,4 @@
-import { featureFault, shareVersion } from '../../../control-plane/metadata/index.ts'
+import { featureProblem, shareVersion } from '../../../control-plane/metadata/index.ts'
 import { ErrorCode } from '../../../foundation/protocol/index.ts'
 import type { ShareRefused } from '../../coordinators/group/index.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
@@ -11,7 +11,7 @@ export interface ErrorFields {
 
 /** The error for a request about share groups while their feature is off; undefined if it is on. */
 export function shareGroupsOff({ coordination }: ApiServices): ErrorFields | undefined {
-  const errorMessage = featureFault(coordination.image, 'Share groups', shareVersion.feature, 1)
+  const errorMessage = featureProblem(coordination.image, 'Share groups', shareVersion.feature, 1)
   return errorMessage === undefined ? undefined : { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
 }
 

@@ -1,6 +1,6 @@
 /** Shared by ShareFetch and ShareAcknowledge: the checks of a whole request, and the common fields of a response. */
 
-import { featureFault, shareVersion } from '../../../control-plane/metadata/index.ts'
+import { featureProblem, shareVersion } from '../../../control-plane/metadata/index.ts'
 import { ErrorCode, type ErrorName, type ShareAcknowledgeRequest } from '../../../foundation/protocol/index.ts'
 import type { AcknowledgeRequest, PartitionResponse, ShareStateResult } from '../../coordinators/share/index.ts'
 import { currentPermissions } from '../access/enforcement.ts'
@@ -13,8 +13,8 @@ import type { LeaderHints } from '../routing/endpoints.ts'
 const maxMemberIdLength = 36
 
 /** The reason why the cluster serves no share groups, if any. */
-export function shareFeatureFault({ services }: RequestContext): string | undefined {
-  return featureFault(services.coordination.image, 'Share groups', shareVersion.feature, 1)
+export function shareFeatureProblem({ services }: RequestContext): string | undefined {
+  return featureProblem(services.coordination.image, 'Share groups', shareVersion.feature, 1)
 }
 
 /** The request for the share service, or the error of the whole request. */
@@ -24,7 +24,7 @@ export function checkShareRequest(
 ): ShareStateResult<{ readonly request: AcknowledgeRequest }> {
   const { groupId, memberId, shareSessionEpoch, isRenewAck, topics } = request
   const { permissions, connection, injectedError } = context
-  const message = shareFeatureFault(context)
+  const message = shareFeatureProblem(context)
   if (message !== undefined) return { ok: false, error: 'UNSUPPORTED_VERSION', message }
   if (groupId === null) return { ok: false, error: 'INVALID_REQUEST', message: 'The request has no group id' }
   if (!permissions.authorize('read', 'group', groupId)) return { ok: false, error: 'GROUP_AUTHORIZATION_FAILED' }

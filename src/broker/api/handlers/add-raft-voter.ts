@@ -2,7 +2,7 @@ import { addressText, type BrokerId } from '../../../foundation/base/index.ts'
 import { apis, ErrorCode } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { voterFault, voterResponse } from '../raft-voters.ts'
+import { voterProblem, voterResponse } from '../raft-voters.ts'
 
 /**
  * AddRaftVoter, 0 to 1.
@@ -19,8 +19,8 @@ export const addRaftVoter = defineApi({
   access: { cluster: 'alter' },
   async handle(request, { services }) {
     const { timeoutMs, voterId, voterDirectoryId, listeners } = request
-    const fault = voterFault(request, services.clusterId)
-    if (fault !== undefined) return { body: fault }
+    const problem = voterProblem(request, services.clusterId)
+    if (problem !== undefined) return { body: problem }
     const [listener] = listeners
     if (listener === undefined) {
       return { body: { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'The request has no listener' } }

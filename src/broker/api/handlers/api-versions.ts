@@ -63,7 +63,7 @@ function features({ apiVersion, services }: DataContext): Partial<Body> {
   const offered = supportedFeatures.filter(
     ({ name }) => name !== tieredStorageVersion.feature || image.features.has(name),
   )
-  // A reader of version 3 takes a lowest level of 0 for a fault.
+  // A reader of version 3 takes a lowest level of 0 for an error.
   const told = offered.filter(({ minLevel, maxLevel }) => (apiVersion >= 4 ? maxLevel : minLevel) > 0)
   return {
     supportedFeatures: told.map(({ name, minLevel, maxLevel }) => ({

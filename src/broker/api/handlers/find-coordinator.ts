@@ -13,7 +13,7 @@ import {
 import { partitionHolding } from '../../coordinators/runtime/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { shareFeatureFault } from '../groups/share-requests.ts'
+import { shareFeatureProblem } from '../groups/share-requests.ts'
 import { inTurns } from '../limits/in-turns.ts'
 import { toolClientIds } from '../routing/client-steering.ts'
 import { endpointOf, type NodeEndpoint } from '../routing/endpoints.ts'
@@ -109,8 +109,8 @@ function find(key: string, keyType: number, context: RequestContext): Found | Pr
 function findShareCoordinator(key: string, context: RequestContext): Found | Promise<Found> {
   if (context.apiVersion < 6) return refused(ErrorCode.INVALID_REQUEST, 'Share coordinators need version 6')
   if (!context.permissions.authorize('clusterAction', 'cluster')) return refused(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-  const fault = shareFeatureFault(context)
-  if (fault !== undefined) return refused(ErrorCode.UNSUPPORTED_VERSION, fault)
+  const problem = shareFeatureProblem(context)
+  if (problem !== undefined) return refused(ErrorCode.UNSUPPORTED_VERSION, problem)
   const [, topicId = ''] = /^.+:([^:]+):\d+$/s.exec(key) ?? []
   if (!isUuid(topicId)) return refused(ErrorCode.INVALID_REQUEST, 'The key must be group:topicId:partition')
   return findLeader(shareStateTopic, key, context)

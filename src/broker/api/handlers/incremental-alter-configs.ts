@@ -25,8 +25,8 @@ export const incrementalAlterConfigs = defineApi({
         const changes = new Map<string, ConfigChange>()
         for (const { name, configOperation, value } of configs) {
           const change = changeOf(configOperation, value)
-          if (typeof change === 'object' && change !== null && 'fault' in change) {
-            return { ok: false, message: `${change.fault}: ${name}` }
+          if (typeof change === 'object' && change !== null && 'problem' in change) {
+            return { ok: false, message: `${change.problem}: ${name}` }
           }
           changes.set(name, change)
         }
@@ -40,11 +40,11 @@ export const incrementalAlterConfigs = defineApi({
   errorResponse: ({ resources }, errorCode) => ({ responses: allRefused(resources, errorCode) }),
 })
 
-function changeOf(operation: number, value: string | null): ConfigChange | { readonly fault: string } {
+function changeOf(operation: number, value: string | null): ConfigChange | { readonly problem: string } {
   if (operation === configOperations.delete) return null
-  if (value === null) return { fault: 'The value must not be null' }
+  if (value === null) return { problem: 'The value must not be null' }
   if (operation === configOperations.set) return value
   if (operation === configOperations.append) return { append: value }
   if (operation === configOperations.subtract) return { subtract: value }
-  return { fault: `Unknown config operation ${operation}` }
+  return { problem: `Unknown config operation ${operation}` }
 }

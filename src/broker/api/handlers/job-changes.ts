@@ -16,7 +16,7 @@ import { schedulesPastDeny } from '../access/indirect-writes.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
 import { leadershipOf } from '../groups/job-lookups.ts'
-import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
+import { resultFieldsOf, shareFeatureProblem } from '../groups/share-requests.ts'
 import { heapClientOf } from '../limits/heap-client.ts'
 import { charge, quotaOf } from '../quotas/throttling.ts'
 
@@ -67,14 +67,14 @@ const clearJobs = defineApi({
   overlaps: true,
   async handle(request, context) {
     const { permissions, services } = context
-    const off = context.apiVersion === 0 ? oldClientText : shareFeatureFault(context)
+    const off = context.apiVersion === 0 ? oldClientText : shareFeatureProblem(context)
     if (off !== undefined) return { body: uncleared(ErrorCode.UNSUPPORTED_VERSION, off) }
     const topic = services.coordination.image.topics.byId(request.topicId)
     if (topic === undefined) return { body: uncleared(ErrorCode.UNKNOWN_TOPIC_ID) }
     if (!permissions.authorize('read', 'topic', topic.name))
       return { body: uncleared(ErrorCode.TOPIC_AUTHORIZATION_FAILED) }
-    const fault = rangesFaultOf(request.ranges) ?? rangesFaultOf(request.releasedRanges)
-    if (fault !== undefined) return { body: uncleared(ErrorCode.INVALID_REQUEST, fault) }
+    const problem = rangesProblemOf(request.ranges) ?? rangesProblemOf(request.releasedRanges)
+    if (problem !== undefined) return { body: uncleared(ErrorCode.INVALID_REQUEST, problem) }
     // A client checks its permissions with such a request.
     if (request.ranges.length + request.releasedRanges.length === 0 && !request.listsJobs)
       return { body: uncleared(ErrorCode.NONE, null) }
@@ -95,7 +95,7 @@ function parseChanges({ changes }: ChangeJobsRequest): Change[] | string {
   return parsed.find((each) => typeof each === 'string') ?? parsed.filter((each) => typeof each !== 'string')
 }
 
-function rangesFaultOf(ranges: ClearJobsRequest['ranges']): string | undefined {
+function rangesProblemOf(ranges: ClearJobsRequest['ranges']): string | undefined {
   const isAscending = ranges.every(
     ({ firstOffset, lastOffset }, index) =>
       firstOffset > (ranges[index - 1]?.lastOffset ?? -1) && lastOffset >= firstOffset,

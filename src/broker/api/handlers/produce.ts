@@ -23,7 +23,7 @@ import { LeaderHints } from '../routing/endpoints.ts'
  *   7  zstd                    9  flexible         10  the current leader (KIP-951)
  *  11  TRANSACTION_ABORTABLE  12  adds the partition to the transaction (KIP-890)     13  topics by id
  *
- * Trips clients: acks=0 has no response, and a fault closes the connection so that the client notices. Faults are per
+ * Trips clients: acks=0 has no response, and an error closes the connection so that the client notices. Errors are per
  * partition: the others are appended. Produce never creates a topic. Internal topics are refused but for Kafka's own tools.
  * A transactional batch without a transactional id fails its whole request with TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
  * A client that floods the broker's memory with new producers gets NOT_ENOUGH_REPLICAS for their first batches.

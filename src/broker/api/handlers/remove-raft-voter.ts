@@ -2,7 +2,7 @@ import type { BrokerId } from '../../../foundation/base/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { voterFault, voterResponse } from '../raft-voters.ts'
+import { voterProblem, voterResponse } from '../raft-voters.ts'
 
 /**
  * RemoveRaftVoter, 0.
@@ -18,8 +18,8 @@ export const removeRaftVoter = defineApi({
   access: { cluster: 'alter' },
   async handle(request, { services }) {
     const { voterId, voterDirectoryId } = request
-    const fault = voterFault(request, services.clusterId)
-    if (fault !== undefined) return { body: fault }
+    const problem = voterProblem(request, services.clusterId)
+    if (problem !== undefined) return { body: problem }
     const voter = { id: voterId as BrokerId, directoryId: voterDirectoryId }
     const options = { timeoutMs: services.config.values.requestTimeoutMs }
     return { body: voterResponse(await services.coordination.admin.removeVoter(voter, options)) }

@@ -3,7 +3,7 @@
  * sees it. Unlike Kafka 4, one request may change both mechanisms of a user.
  */
 import type { CredentialChange } from '../../../control-plane/coordination/index.ts'
-import { findCredential, type MetadataImage, securityLevelFault } from '../../../control-plane/metadata/index.ts'
+import { findCredential, type MetadataImage, securityLevelProblem } from '../../../control-plane/metadata/index.ts'
 import { apis, ErrorCode, type MessageType, scramKeys, scramMechanisms } from '../../../foundation/protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf, errorFieldsOf } from '../errors.ts'
@@ -47,7 +47,7 @@ export const alterUserScramCredentials = defineApi({
   versions,
   access: { cluster: 'alter' },
   async handle(request, { services: { coordination, config }, connection: { signal } }) {
-    const errorMessage = securityLevelFault(coordination.image)
+    const errorMessage = securityLevelProblem(coordination.image)
     if (errorMessage) return { body: refuseAll(request, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }) }
     const login = config.interBrokerLogin
     const ownUser = login?.mechanism.startsWith('SCRAM') && 'username' in login ? login.username : undefined

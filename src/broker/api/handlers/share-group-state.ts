@@ -3,7 +3,7 @@ import type { Api, ErrorCode } from '../../../foundation/protocol/index.ts'
 import { type StateCall, stateApis } from '../../coordinators/share/index.ts'
 import { defineApi, type ServedApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
+import { resultFieldsOf, shareFeatureProblem } from '../groups/share-requests.ts'
 import { groupsInTurns, writeInTurns } from '../limits/in-turns.ts'
 
 /**
@@ -39,7 +39,7 @@ function stateApi(call: StateCall, api: Api): ServedApi {
     async handle(request, context) {
       const { groupId, topics, asksShards } = request as unknown as StateRequest
       const { share } = context.services
-      const message = shareFeatureFault(context)
+      const message = shareFeatureProblem(context)
       const isEmpty = groupId === '' || topics.some(({ partitions }) => partitions.length === 0)
       const asked = isEmpty ? [] : topics
       const responses = await groupsInTurns(

@@ -136,7 +136,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     if (current !== undefined) {
       if (isPrepared(current)) return refuse(call, 'concurrent-transactions')
       const isRetry = current.state !== 'Ongoing' && isSame(producer, current.previous)
-      if (producer !== undefined && !isRetry && faultOf(producer, current) !== undefined)
+      if (producer !== undefined && !isRetry && problemOf(producer, current) !== undefined)
         return refuse(call, 'producer-fenced')
       if (current.state === 'Ongoing')
         return { ...this.#fence(current, call.now), ...refuse(call, 'concurrent-transactions') }
@@ -187,8 +187,8 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     if (version === 2 && known?.version === 2 && !isInProgress(known) && isSame(producer, known.previous))
       return this.#endAgain(known, result, call)
     // As in Kafka, the older protocol reports a wrong producer before an unfinished transaction.
-    const fault = version < 2 && known !== undefined ? faultOf(producer, known) : undefined
-    if (fault !== undefined) return refuse(call, fault)
+    const problem = version < 2 && known !== undefined ? problemOf(producer, known) : undefined
+    if (problem !== undefined) return refuse(call, problem)
     const current = this.#ownedBy(request)
     if (typeof current === 'string') return refuse(call, current)
     const isOpen = current.state === 'Ongoing'
@@ -243,7 +243,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     if (current === undefined) return 'invalid-producer-id-mapping'
     // Checked before the producer: the client may already use the id that it gets at completion.
     if (isPrepared(current)) return 'concurrent-transactions'
-    return faultOf(producer, current) ?? current
+    return problemOf(producer, current) ?? current
   }
 
   #fence(open: Transaction, now: Now): Effects {
@@ -335,7 +335,7 @@ function firstEpochOf(producerId: ProducerId): ProducerRef {
   return producerOf({ producerId, producerEpoch: 0 })
 }
 
-function faultOf(claimed: ProducerRef, { producer }: Transaction): TransactionRefusal | undefined {
+function problemOf(claimed: ProducerRef, { producer }: Transaction): TransactionRefusal | undefined {
   if (claimed.producerId !== producer.producerId) return 'invalid-producer-id-mapping'
   return isSame(claimed, producer) && claimed.producerEpoch <= lastClientEpoch ? undefined : 'producer-fenced'
 }

@@ -12,7 +12,7 @@ const connectTimeoutMs = 2000
 const askTimeoutMs = 3 * connectTimeoutMs
 const maxAskedPeers = 2
 
-export interface AddressFault {
+export interface AddressProblem {
   readonly text: string
   /** The address is that of the broker that checks. */
   readonly isOwn: boolean
@@ -33,7 +33,7 @@ export async function unreachableBrokers(
   { nodeId, interBrokerListenerName }: ParsedConfig,
   { cluster }: MetadataImage,
   { hidesNames, askPeers }: ReachOptions,
-): Promise<AddressFault[]> {
+): Promise<AddressProblem[]> {
   const brokers = [...cluster.brokers()].filter(({ fenced }) => !fenced)
   if (brokers.length < 2) return []
   const owners = new Map<string, BrokerId>()
@@ -43,8 +43,8 @@ export async function unreachableBrokers(
     const address = addressText(endpoint)
     const shown = hidesNames ? 'the advertised address' : address
     const owner = owners.get(address)
-    const fault = (text: string) => [{ text, isOwn: brokerId === nodeId || owner === nodeId }]
-    if (owner !== undefined) return fault(`Brokers ${owner} and ${brokerId} share ${shown}`)
+    const problemOf = (text: string) => [{ text, isOwn: brokerId === nodeId || owner === nodeId }]
+    if (owner !== undefined) return problemOf(`Brokers ${owner} and ${brokerId} share ${shown}`)
     owners.set(address, brokerId)
     try {
       const socket = await network.connect({ host: endpoint.host, port: endpoint.port, timeoutMs: connectTimeoutMs })
@@ -55,7 +55,7 @@ export async function unreachableBrokers(
       if (!(error instanceof NetworkError)) throw error
       // Behind NAT, a machine often cannot use its own public address.
       if (brokerId === nodeId && ((await askPeers()) ?? error.systemCode === 'ETIMEDOUT')) return []
-      return fault(
+      return problemOf(
         `Broker ${brokerId} cannot be reached at ${shown} (${error.systemCode}): check its advertised.listeners`,
       )
     }

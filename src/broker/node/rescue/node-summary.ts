@@ -4,7 +4,7 @@ import {
   describeNode,
   openPeerServices,
   parseEndpoint,
-  startingFault,
+  startingText,
 } from '../../../control-plane/coordination/index.ts'
 import type { NodeDescription, RpcTarget } from '../../../control-plane/rpc/index.ts'
 import { addressText, isEveryAddress, messageOf, metadataTopic } from '../../../foundation/base/index.ts'
@@ -40,7 +40,7 @@ export async function summarizeNodes(environment: RescueEnvironment, node: Stopp
     .filter(({ clusterId, term }) => clusterId === node.clusterId && term > 0)
   // A node may have several addresses.
   const controllers = [...new Map(described.map((each) => [each.nodeId, each])).values()]
-  const failed = responses.flatMap(({ target, fault }) => (fault === undefined ? [] : { target, reason: fault }))
+  const failed = responses.flatMap(({ target, problem }) => (problem === undefined ? [] : { target, reason: problem }))
   const voterIds: number[] = node.newest.voters.map(({ id }) => id)
   const isSilentVoter = (id: number) =>
     voterIds.includes(id) && !responses.some(({ description }) => description?.nodeId === id)
@@ -53,7 +53,7 @@ export async function summarizeNodes(environment: RescueEnvironment, node: Stopp
     controllers,
     leaders: [...controllers.filter(({ nodeId, leaderId }) => leaderId === nodeId), ...leaders],
     startingAt: responses.find(({ isStarting }) => isStarting)?.address,
-    unreached: responses.flatMap(({ address, fault }) => (fault === undefined ? [] : { address, reason: fault })),
+    unreached: responses.flatMap(({ address, problem }) => (problem === undefined ? [] : { address, reason: problem })),
   }
 }
 
@@ -90,7 +90,7 @@ async function askControllers(environment: RescueEnvironment, { newest }: Stoppe
   const ask = async ([address, target]: [string, RpcTarget]) => {
     for (;;) {
       const response = await describeNode(services, target, config.nodeId, { ms: timeoutMs, grow() {} })
-      const isStarting = response.fault?.includes(startingFault) === true
+      const isStarting = response.problem?.includes(startingText) === true
       if (!isStarting || platform.clock.monotonic() >= deadlineMs) return { address, target, isStarting, ...response }
       await pause(platform.timers, retryMs)
     }

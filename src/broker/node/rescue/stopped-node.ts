@@ -79,11 +79,11 @@ export async function withStoppedNode<T>(
 
 /** The log knows what the file had. Only the operator knows that the volume is this node's, so the file is not written here. */
 function lostIdentity({ image, voters }: StoredCopy, directory: string, nodeId: number, newId: Uuid): UsageError {
-  const fault = `${directory} has a metadata log but no ${metaPropertiesFile} that fits it`
-  if (image.clusterId === '') return new UsageError(`${fault}, and the log is empty: rescue another node`)
+  const problem = `${directory} has a metadata log but no ${metaPropertiesFile} that fits it`
+  if (image.clusterId === '') return new UsageError(`${problem}, and the log is empty: rescue another node`)
   const directoryId = voters.find(({ id }) => id === nodeId)?.directoryId ?? newId
   return new UsageError(
-    `${fault}. That needs no rescue. If this is the volume of node ${nodeId}, write these lines to ${join(directory, metaPropertiesFile)}, and start the node:\n` +
+    `${problem}. That needs no rescue. If this is the volume of node ${nodeId}, write these lines to ${join(directory, metaPropertiesFile)}, and start the node:\n` +
       `version=1\ncluster.id=${image.clusterId}\nnode.id=${nodeId}\ndirectory.id=${directoryId}`,
   )
 }

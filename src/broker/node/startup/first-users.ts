@@ -3,7 +3,7 @@ import {
   type CredentialChange,
   untilOutcomeKnown,
 } from '../../../control-plane/coordination/index.ts'
-import { findCredential, securityLevelFault } from '../../../control-plane/metadata/index.ts'
+import { findCredential, securityLevelProblem } from '../../../control-plane/metadata/index.ts'
 import { ConfigError, type ParsedConfig, shortened } from '../../../foundation/config/index.ts'
 import type { Platform } from '../../../foundation/platform/index.ts'
 import {
@@ -75,15 +75,15 @@ export async function createFirstUsers(coordination: Coordination, options: Firs
   }
   requireLoginFor(users, config)
   // A controller-only node may get here before the first entry of the metadata log.
-  const levelFault = coordination.image.features.size === 0 ? undefined : securityLevelFault(coordination.image)
-  if (levelFault === undefined && !coordination.image.security.hasHadUsers) {
+  const levelProblem = coordination.image.features.size === 0 ? undefined : securityLevelProblem(coordination.image)
+  if (levelProblem === undefined && !coordination.image.security.hasHadUsers) {
     const changes = users.flatMap((user) => scramMechanisms.map((each) => credentialOf(user, each, options.platform)))
     await store(coordination, await Promise.all(changes), logger)
   }
   const { security } = coordination.image
   const missing = users.filter(({ name }) => !scramMechanisms.some(({ id }) => findCredential(security, name, id)))
   if (missing.length === 0) return
-  const reason = levelFault ?? 'The cluster already has its initial users; add others with rookery users'
+  const reason = levelProblem ?? 'The cluster already has its initial users; add others with rookery users'
   logger.warn({ users: missing.map(({ name }) => name), reason }, 'first users not created')
 }
 

@@ -18,7 +18,7 @@ export function reportRepeatedly(
   }
   const schedule = (delayMs: number): Timer =>
     platform.timers.set(delayMs, () => {
-      report().catch(() => undefined) // its fault is told elsewhere
+      report().catch(() => undefined) // its error is told elsewhere
       timer = schedule(intervalMs)
     })
   let timer = schedule(firstDelayMs)

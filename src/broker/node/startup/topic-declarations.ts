@@ -86,7 +86,7 @@ function parseWithLongs(text: string): unknown {
 
 /**
  * Validates and converts declarations, which may come from JavaScript or a file. Throws one ConfigError that names
- * every fault.
+ * every problem.
  */
 export function topicRequests(declarations: readonly TopicDeclaration[], location: string): CreateTopicRequest[] {
   if (declarations.length > maxDeclaredTopics) {
@@ -109,8 +109,9 @@ export function topicRequests(declarations: readonly TopicDeclaration[], locatio
       const message = `${location}: topic ${name}: ${partitions} partitions: expected fewer than ${maxRecordsPerRequest}, its configs included`
       problems.push({ key: undefined, message })
     }
-    const fault = validateTopicOverrides(texts)
-    if (fault !== undefined) problems.push({ key: fault.key, message: `${location}: topic ${name}: ${fault.message}` })
+    const problem = validateTopicOverrides(texts)
+    if (problem !== undefined)
+      problems.push({ key: problem.key, message: `${location}: topic ${name}: ${problem.message}` })
     if (partitions !== -1 && (!Number.isInteger(partitions) || partitions < 1)) {
       problems.push({
         key: undefined,
@@ -192,7 +193,7 @@ function parseConfigs(text: string, part: string, location: string, problems: Co
 
 const fieldNames: ReadonlySet<string> = new Set(['name', 'partitions', 'replicationFactor', 'configs'])
 
-/** True if `value` is usable as a declaration. Adds its faults and unknown fields to `problems`. */
+/** True if `value` is usable as a declaration. Adds its problems and unknown fields to `problems`. */
 function isDeclaration(value: unknown, location: string, problems: ConfigProblem[]): value is TopicDeclaration {
   if (typeof value === 'string') return true
   const report = (message: string) => problems.push({ key: undefined, message: `${location}: ${message}` })

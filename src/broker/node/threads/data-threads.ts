@@ -70,7 +70,7 @@ interface DataThreadsOptions
   readonly recordValidator: LogManagerOptions['recordValidator']
   readonly onTopClient: FirstThreadCalls['onTopClient']
   /** A thread has ended by itself. The node must stop. */
-  readonly onFault: (error: Error) => void
+  readonly onError: (error: Error) => void
 }
 
 export class DataThreadError extends RookeryError {
@@ -299,6 +299,6 @@ export class DataThreads implements NodeThreads {
     this.loop.channels[index]!.end(error)
     if (this.#isStopping) return
     for (const other of this.#others) other.tell('onThreadEnded', index)
-    this.#options.onFault(error)
+    this.#options.onError(error)
   }
 }

@@ -108,7 +108,7 @@ export function forwardCalls(
 function sentResult(response: RequestResult): SentResult {
   if (response === 'none') return response
   if ('close' in response)
-    return { ...response, fault: response.fault === undefined ? undefined : sentError(response.fault) }
+    return { ...response, error: response.error === undefined ? undefined : sentError(response.error) }
   const bytes = Buffer.allocUnsafeSlow(response.chunks.reduce((sum, { length }) => sum + length, 0))
   copyChunks(response.chunks.map(asBuffer), bytes, 0)
   response.release?.()
@@ -117,7 +117,7 @@ function sentResult(response: RequestResult): SentResult {
 
 function receivedResult(sent: SentResult): RequestResult {
   if (sent === 'none') return sent
-  if ('close' in sent) return { ...sent, fault: sent.fault && receivedError(sent.fault) }
+  if ('close' in sent) return { ...sent, error: sent.error && receivedError(sent.error) }
   const { bytes, muteMs } = sent
   return muteMs === undefined ? { chunks: [bytes] } : { chunks: [bytes], muteMs }
 }

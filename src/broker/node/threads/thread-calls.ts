@@ -159,4 +159,4 @@ export type SentFacts = Pick<
 export type SentResult =
   | 'none'
   | { readonly bytes: Uint8Array; readonly muteMs: number | undefined }
-  | (Omit<CloseResult, 'fault'> & { readonly fault: SentError | undefined })
+  | (Omit<CloseResult, 'error'> & { readonly error: SentError | undefined })

@@ -46,7 +46,7 @@ interface LeaderResponse {
   readonly records: Buffer | null
 }
 
-/** Work that a response has begun. Pass the errors of `done` to `onFault`. */
+/** Work that a response has begun. Pass the errors of `done` to `onError`. */
 interface Followup {
   /**
    * 'log-start': the records were appended, and the log start is moving. After the other kinds the replica must ask for
@@ -114,7 +114,7 @@ export class FollowedReplica {
 
   /**
    * Applies a response whose records were read from `offset`. With OFFSET_OUT_OF_RANGE, `offset` is the leader's log end.
-   * Returns undefined if it was appended and nothing more is to do. Pass its exceptions to `onFault`.
+   * Returns undefined if it was appended and nothing more is to do. Pass its exceptions to `onError`.
    */
   onResponse(response: LeaderResponse, offset: Offset): Followup | undefined {
     const { errorCode, divergingEpoch, records, highWatermark, logStartOffset } = response
@@ -239,7 +239,7 @@ export class FollowedReplica {
     if (this.isRefused) this.#options.onRefusals?.()
   }
 
-  onFault(error: unknown): void {
+  onError(error: unknown): void {
     this.delay()
     if (error instanceof StorageError) {
       // A lack of file handles fails only this append, and damage is being patched.

@@ -3,7 +3,7 @@
  * channel closes, which also happens when the supervisor is killed.
  */
 import type { ParsedConfig } from '../../../foundation/config/index.ts'
-import type { FaultReport } from '../../terminal/fault-report.ts'
+import type { ErrorReport } from '../../terminal/error-report.ts'
 import type { LogStyle } from '../log-output.ts'
 import type { Settings } from '../settings.ts'
 import type { NodeInput } from './layout.ts'
@@ -37,4 +37,4 @@ export type NodeMessage =
   | { readonly type: 'loaded' }
   | ServingMessage
   | { readonly type: 'topics-created' }
-  | { readonly type: 'failed'; readonly report: FaultReport }
+  | { readonly type: 'failed'; readonly report: ErrorReport }

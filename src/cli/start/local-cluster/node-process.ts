@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { exitCodes } from '../../exit.ts'
-import type { FaultReport } from '../../terminal/fault-report.ts'
+import type { ErrorReport } from '../../terminal/error-report.ts'
 import type { NodeMessage, ServingMessage, StartMessage, SupervisorMessage } from './messages.ts'
 
 /** The supervisor's handle for the process of one node. None of its promises rejects. */
@@ -9,9 +9,9 @@ export class NodeProcess {
   readonly #child: ChildProcess
   readonly #serving = Promise.withResolvers<ServingMessage>()
   readonly #topicsCreated = Promise.withResolvers<void>()
-  readonly #ended = Promise.withResolvers<FaultReport>()
+  readonly #ended = Promise.withResolvers<ErrorReport>()
   #address: ServingMessage | undefined
-  #failure: FaultReport | undefined
+  #failure: ErrorReport | undefined
   #hasEnded = false
 
   constructor(id: number, start: StartMessage) {
@@ -34,7 +34,7 @@ export class NodeProcess {
       }
     })
     this.#child.on('error', ({ message }) => {
-      if (this.#child.pid === undefined) this.#end({ exitCode: exitCodes.fault, text: `did not start: ${message}` })
+      if (this.#child.pid === undefined) this.#end({ exitCode: exitCodes.error, text: `did not start: ${message}` })
     })
     this.#child.on('exit', (code, signal) => {
       const report = () => this.#end(this.#reportOf(code, signal))
@@ -68,7 +68,7 @@ export class NodeProcess {
   }
 
   /** The report's text continues "Node 2 …". */
-  get ended(): Promise<FaultReport> {
+  get ended(): Promise<ErrorReport> {
     return this.#ended.promise
   }
 
@@ -86,13 +86,13 @@ export class NodeProcess {
     this.#child.kill('SIGKILL')
   }
 
-  #reportOf(code: number | null, signal: NodeJS.Signals | null): FaultReport {
+  #reportOf(code: number | null, signal: NodeJS.Signals | null): ErrorReport {
     if (this.#failure !== undefined) return { ...this.#failure, text: `failed: ${this.#failure.text}` }
     if (code === 0) return { exitCode: exitCodes.ok, text: 'has stopped' }
-    return { exitCode: exitCodes.fault, text: signal === null ? `exited with code ${code}` : `was killed by ${signal}` }
+    return { exitCode: exitCodes.error, text: signal === null ? `exited with code ${code}` : `was killed by ${signal}` }
   }
 
-  #end(report: FaultReport): void {
+  #end(report: ErrorReport): void {
     this.#hasEnded = true
     this.#ended.resolve(report)
   }

@@ -4,7 +4,7 @@ import { createDeclaredTopics, type RunningNode } from '../../../broker/node/ind
 import { parseConfig } from '../../../foundation/config/index.ts'
 import type { LogFields, Logger } from '../../../foundation/telemetry/index.ts'
 import { configInputOf } from '../../local-files/settings-files.ts'
-import { reportOf } from '../../terminal/fault-report.ts'
+import { reportOf } from '../../terminal/error-report.ts'
 import { note } from '../../terminal/output.ts'
 import { exitDespiteUnreadOutput, openLog } from '../log-output.ts'
 import { runNode } from '../run-node.ts'

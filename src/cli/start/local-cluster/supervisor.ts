@@ -138,7 +138,7 @@ class Supervisor {
     } else if (this.#state !== 'stopping' || (exitCode !== exitCodes.ok && process.exitCode === undefined)) {
       // Only the first failure is reported: the other nodes mostly fail for the same reason.
       note(`rookery: Node ${id} ${text}`)
-      process.exitCode = exitCode === exitCodes.ok ? exitCodes.fault : exitCode
+      process.exitCode = exitCode === exitCodes.ok ? exitCodes.error : exitCode
       this.#stop()
     }
     if (runningCount === 0) this.#allEnded.resolve()

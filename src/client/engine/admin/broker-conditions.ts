@@ -1,7 +1,7 @@
 import type { BrokerCondition } from '../../../foundation/base/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { isConnectionFault } from '../retry-state.ts'
+import { isConnectionError } from '../retry-state.ts'
 
 export interface ReportedCondition {
   /** `Node 2: A disk has stalled` */
@@ -50,7 +50,7 @@ export async function findBrokerConditions(cluster: Cluster): Promise<ReportedCo
           advice: Object.hasOwn(advice, kind) ? advice[kind]! : "See the node's log",
         }))
       } catch (error) {
-        if (!isConnectionFault(error)) throw error
+        if (!isConnectionError(error)) throw error
         return []
       }
     }

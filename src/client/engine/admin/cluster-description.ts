@@ -15,9 +15,9 @@ import {
 } from '../../../foundation/protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
-import { ClusterUnreachableError, connectionFaultText, RequestRefusedError } from '../errors.ts'
+import { ClusterUnreachableError, connectionErrorText, RequestRefusedError } from '../errors.ts'
 import { latest, tryListOffsets } from '../offsets.ts'
-import { isConnectionFault } from '../retry-state.ts'
+import { isConnectionError } from '../retry-state.ts'
 import { featuresOf } from './features.ts'
 import { findFencedFullDisks } from './full-disks.ts'
 import { findOverloadedLeader, type OverloadedLeader } from './leader-spread.ts'
@@ -101,7 +101,7 @@ export interface QuorumMember {
 export async function describeCluster(cluster: Cluster): Promise<ClusterDescription> {
   const metadata = await cluster.refresh([])
   const topics = await cluster.allTopics()
-  const { quorum, quorumFault } = await askQuorum(cluster)
+  const { quorum, quorumFault: quorumProblem } = await askQuorum(cluster)
   const nodes = await Promise.all(
     metadata.brokers.map(async ({ nodeId: id, host, port, rack }): Promise<NodeDescription> => {
       const all = topics.flatMap(({ partitions }) => partitions)
@@ -119,11 +119,11 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
           features,
         }
       } catch (error) {
-        return { ...listing, fault: connectionFaultText(error), version: null, versions: {}, features: {} }
+        return { ...listing, fault: connectionErrorText(error), version: null, versions: {}, features: {} }
       }
     }),
   )
-  const controllerId = quorumFault === null ? (quorum?.leaderId ?? metadata.controllerId) : -1
+  const controllerId = quorumProblem === null ? (quorum?.leaderId ?? metadata.controllerId) : -1
   const downNodes = await findDownNodes(cluster, quorum)
   const fullNodes = downNodes.length === 0 ? [] : await findFullNodes(cluster)
   return {
@@ -133,7 +133,7 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
     nodes: nodes.sort((left, right) => left.id - right.id),
     partitions: await describeHealth(cluster, topics),
     quorum,
-    quorumFault,
+    quorumFault: quorumProblem,
     downNodes,
     ...(fullNodes.length > 0 && { fullNodes }),
     nodesWithoutVote: findNodesWithoutVote(quorum),
@@ -245,16 +245,16 @@ export async function askQuorum(cluster: Cluster): Promise<QuorumResponse> {
     const isExplained = response.errorMessage !== errorByCode(response.errorCode)?.message
     return { quorum: null, quorumFault: (isExplained && response.errorMessage) || silence }
   } catch (error) {
-    if (!isConnectionFault(error)) throw error
+    if (!isConnectionError(error)) throw error
     return { quorum: null, quorumFault: `${error.message}. ${silence}` }
   }
 }
 
 /** Null if the cluster tells of no quorum. Throws `ClusterUnreachableError` if the quorum has no leader. */
 export async function describeQuorum(cluster: Cluster): Promise<QuorumDescription | null> {
-  const { quorum, quorumFault, isDenied } = await askQuorum(cluster)
+  const { quorum, quorumFault: quorumProblem, isDenied } = await askQuorum(cluster)
   if (isDenied) throw new RequestRefusedError('Quorum', ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-  if (quorumFault !== null) throw new ClusterUnreachableError(quorumFault, { retriable: true })
+  if (quorumProblem !== null) throw new ClusterUnreachableError(quorumProblem, { retriable: true })
   return quorum
 }
 

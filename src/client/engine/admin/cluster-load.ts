@@ -7,8 +7,8 @@ import {
 } from '../../../foundation/base/index.ts'
 import { apis } from '../../../foundation/protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { connectionFaultText, expectNoError } from '../errors.ts'
-import { isConnectionFault } from '../retry-state.ts'
+import { connectionErrorText, expectNoError } from '../errors.ts'
+import { isConnectionError } from '../retry-state.ts'
 
 export interface ClusterLoad {
   readonly loops: readonly (LoopLoad & { readonly nodeId: number; readonly state: ReturnType<typeof loopStateOf> })[]
@@ -34,8 +34,8 @@ export async function describeLoad(cluster: Cluster): Promise<ClusterLoad> {
         problems.push(`Node ${nodeId}: ${counted(load.lateThreadCount, 'data thread')} did not respond`)
       return load === undefined ? [] : [{ nodeId, ...load }]
     } catch (error) {
-      if (!isConnectionFault(error)) throw error
-      problems.push(`Node ${nodeId} did not respond: ${connectionFaultText(error)}`)
+      if (!isConnectionError(error)) throw error
+      problems.push(`Node ${nodeId} did not respond: ${connectionErrorText(error)}`)
       return []
     }
   }

@@ -5,7 +5,7 @@ import type { BrokerConnection } from '../connection.ts'
 import {
   expectNoError,
   isMissingApi,
-  isPermissionFault,
+  isPermissionError,
   RequestRefusedError,
   UnknownBrokerError,
   type UnknownTopicError,
@@ -96,7 +96,7 @@ export async function readBrokerSettings(cluster: Cluster): Promise<ReadonlyMap<
     return new Map(entries.flatMap(({ key, value }) => (value === null ? [] : [[key, value]])))
   } catch (error) {
     if (isMissingApi(error)) return new Map()
-    if (isPermissionFault(error)) return undefined
+    if (isPermissionError(error)) return undefined
     throw error
   }
 }

@@ -1,7 +1,7 @@
 /** The verdicts and advice that `rookery doctor`, the commands and the console share. Backticks enclose commands. */
 import { partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { isPermissionFault } from '../errors.ts'
+import { isPermissionError } from '../errors.ts'
 import { describeTopicSettings } from './configs.ts'
 import { listReassignments } from './reassignments.ts'
 
@@ -55,7 +55,7 @@ export async function findIncompletePartitions(cluster: Cluster): Promise<Incomp
   )
   if (found.length === 0) return []
   const moves = await listReassignments(cluster).catch((error: unknown) => {
-    if (isPermissionFault(error)) return []
+    if (isPermissionError(error)) return []
     throw error
   })
   const adding = new Map(moves.map((each) => [partitionName(each), each.adding]))

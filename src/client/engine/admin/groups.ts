@@ -16,7 +16,7 @@ import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { describeMembership, type Membership } from '../membership.ts'
 import { byTopicAndPartition, latest, tryListOffsets } from '../offsets.ts'
-import { isConnectionFault } from '../retry-state.ts'
+import { isConnectionError } from '../retry-state.ts'
 import { listAtCoordinators } from './coordinator-listing.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
 
@@ -98,7 +98,7 @@ export async function listGroups(
     try {
       for (const group of await groupsOf(cluster, nodeId, filter, coverages)) groups.push(group)
     } catch (error) {
-      if (!isConnectionFault(error) || cluster.addresses.has(nodeId)) throw error
+      if (!isConnectionError(error) || cluster.addresses.has(nodeId)) throw error
       // The broker has left. Its groups may have moved to one that was asked before.
       coverages?.splice(0)
       return await listGroups(cluster, filter, coverages)

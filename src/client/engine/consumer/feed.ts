@@ -84,7 +84,7 @@ export class Feed implements TopicPartition {
   /** For a start at a time: the end before the search. It is the start if no record is that late. */
   endBeforeSearch: number | undefined
   /** The reason why nothing follows the buffered batches. */
-  fault: LostPositionError | CorruptBatchError | undefined
+  error: LostPositionError | CorruptBatchError | undefined
   /** Set while the prefetcher waits for the buffer to fall below `#roomBytes`. */
   #onRoom: (() => void) | undefined
   #roomBytes = 0
@@ -107,7 +107,7 @@ export class Feed implements TopicPartition {
 
   /** Nothing more will be fetched. */
   get isComplete(): boolean {
-    return this.fault !== undefined || (typeof this.fetchFrom !== 'bigint' && this.fetchFrom.offset >= this.endOffset)
+    return this.error !== undefined || (typeof this.fetchFrom !== 'bigint' && this.fetchFrom.offset >= this.endOffset)
   }
 
   /** Nothing more can be read. */
@@ -152,7 +152,7 @@ export class Feed implements TopicPartition {
       }
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
-      this.fault = error
+      this.error = error
     }
     // The header's last offset outlasts compaction, so this also passes records that were removed.
     if (last === undefined) return false

@@ -337,7 +337,7 @@ export class GroupConsumer {
     // The broker forgets the offsets of a deleted topic. If the new topic has some, another member has dealt with the loss.
     if (lastId !== undefined && lastId !== (feed.topicId ?? lastId) && partition.committed === undefined) {
       feed.startAt({ offset: -1, leaderEpoch: -1 })
-      feed.fault = new LostPositionError('TOPIC_RECREATED', topicPartition, -1)
+      feed.error = new LostPositionError('TOPIC_RECREATED', topicPartition, -1)
     }
     if (feed.topicId !== undefined) this.#topicIds.set(partitionName(topicPartition), feed.topicId)
     partition.feed = feed
@@ -348,13 +348,13 @@ export class GroupConsumer {
   }
 
   #onExhausted(partition: OwnedPartition, feed: Feed): void {
-    const { fault } = feed
-    if (fault === undefined) {
+    const { error } = feed
+    if (error === undefined) {
       partition.isAtEnd = true
       this.#options.onChange([...this.#partitions.values()])
-    } else if (fault instanceof LostPositionError) {
-      this.#recover(partition, fault, feed.endOffset).catch((error: unknown) => this.#fail(error))
-    } else this.#fail(fault)
+    } else if (error instanceof LostPositionError) {
+      this.#recover(partition, error, feed.endOffset).catch((error: unknown) => this.#fail(error))
+    } else this.#fail(error)
   }
 
   async #recover(partition: OwnedPartition, loss: LostPositionError, endOffset: number): Promise<void> {

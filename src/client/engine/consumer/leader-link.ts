@@ -33,7 +33,7 @@ export interface LeaderLinkOptions {
   onRedirect(feed: Feed, nodeId: number): void
   /** The leader has answered for the feed. `hasChanged`: there is something new to read or to see. */
   onResponse(feed: Feed, hasChanged: boolean): void
-  onFault(feed: Feed, error: unknown): void
+  onError(feed: Feed, error: unknown): void
 }
 
 const fetchMaxBytes = 8 * 1024 * 1024
@@ -116,11 +116,11 @@ export class LeaderLink {
   }
 
   #onFailure(feeds: readonly Feed[], error: unknown): void {
-    const { sharesConnections, onFault } = this.#options
+    const { sharesConnections, onError } = this.#options
     if (!sharesConnections) this.#connection?.abandon('A fetch has failed')
     // A request that was given up may still be answered.
     this.#session = new FetchSession()
-    for (const feed of feeds) if (this.feeds.has(feed)) onFault(feed, error)
+    for (const feed of feeds) if (this.feeds.has(feed)) onError(feed, error)
   }
 
   async #connect(): Promise<BrokerConnection> {
@@ -134,7 +134,7 @@ export class LeaderLink {
   }
 
   async #resolveStarts(connection: BrokerConnection, feeds: readonly Feed[]): Promise<void> {
-    const { cluster, onResponse, onFault } = this.#options
+    const { cluster, onResponse, onError } = this.#options
     const topics = groupByTopic(feeds).map((own) => ({
       name: own[0]!.topic,
       partitions: own.map((feed) => ({
@@ -151,10 +151,10 @@ export class LeaderLink {
         const name = partitionName(topic, partitionIndex)
         const feed = byName.get(name)
         if (feed === undefined || !this.feeds.has(feed) || typeof feed.fetchFrom !== 'bigint') continue
-        if (errorCode !== 0) onFault(feed, refusalOfRead(`Offset of ${name}`, errorCode))
+        if (errorCode !== 0) onError(feed, refusalOfRead(`Offset of ${name}`, errorCode))
         else if (needsEnd(feed) && offset >= 0) feed.endBeforeSearch = offset
         else if (offset < 0 && feed.endBeforeSearch === undefined)
-          onFault(feed, refusalOfRead(`Offset of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE))
+          onError(feed, refusalOfRead(`Offset of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE))
         else {
           feed.startAt(positionAt(offset < 0 ? feed.endBeforeSearch! : offset))
           onResponse(feed, true)
@@ -195,15 +195,15 @@ export class LeaderLink {
   }
 
   #take(feed: Feed, from: Position, currentLeaderEpoch: number, response: RawPartition): void {
-    const { cluster, isFollowerOf, onResponse, onFault, onRedirect } = this.#options
+    const { cluster, isFollowerOf, onResponse, onError, onRedirect } = this.#options
     const { errorCode, divergingEpoch, records, abortedTransactions, preferredReadReplica } = response
     if (errorCode !== 0 || divergingEpoch.endOffset >= 0) {
       const what = `Fetch of ${feed.name}`
       // Only a leader can tell that a position is lost.
       const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, response)
-      if (verdict instanceof LostPositionError) feed.fault = verdict
-      if (verdict === 'ask again') onFault(feed, new PassingRefusal(what, errorCode || ErrorCode.OFFSET_NOT_AVAILABLE))
-      else if (verdict === 'no matter of the position') onFault(feed, refusalOfRead(what, errorCode))
+      if (verdict instanceof LostPositionError) feed.error = verdict
+      if (verdict === 'ask again') onError(feed, new PassingRefusal(what, errorCode || ErrorCode.OFFSET_NOT_AVAILABLE))
+      else if (verdict === 'no matter of the position') onError(feed, refusalOfRead(what, errorCode))
       else onResponse(feed, true)
       return
     }
@@ -218,7 +218,7 @@ export class LeaderLink {
       this.feeds.delete(feed)
       this.feeds.set(feed, leaderEpoch)
     }
-    onResponse(feed, hasGrown || feed.fault !== undefined)
+    onResponse(feed, hasGrown || feed.error !== undefined)
     if (preferredReadReplica >= 0 && preferredReadReplica !== this.#nodeId && this.feeds.has(feed))
       onRedirect(feed, preferredReadReplica)
   }

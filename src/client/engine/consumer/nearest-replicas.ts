@@ -38,7 +38,7 @@ export class NearestReplicas {
     return leaderId
   }
 
-  onFault(feed: Feed, nowMs: number): void {
+  onError(feed: Feed, nowMs: number): void {
     if (this.#chosen.delete(feed)) this.#avoidsUntilMs = nowMs + avoidMs
   }
 

@@ -13,7 +13,7 @@ export interface PrefetcherOptions extends Pick<LeaderLinkOptions, 'cluster' | '
   readonly retries: Retries
   /** The client's rack, for reading from the nearest replica. */
   readonly rack?: string | undefined
-  /** The feed has new batches, its start, or a fault. */
+  /** The feed has new batches, its start, or an error. */
   onChange(feed: Feed): void
   /** The retries have ended, and the prefetcher has closed itself. */
   onFailure(error: unknown): void
@@ -26,7 +26,7 @@ const minPartitionBytes = 16 * 1024
 /** A leader that is cut off from its cluster answers without errors, so the routes are also checked at this interval. */
 const recheckMs = 5000
 
-/** Keeps feeds filled. It routes each to the link of its leader, and again after a fault. */
+/** Keeps feeds filled. It routes each to the link of its leader, and again after an error. */
 export class Prefetcher {
   readonly #options: PrefetcherOptions
   readonly #alarm: Alarm
@@ -34,7 +34,7 @@ export class Prefetcher {
   readonly #routes = new Map<Feed, LeaderLink | undefined>()
   readonly #links = new Map<number, LeaderLink>()
   /** The last error of each feed that has had no response since. The feed that has waited longest is first. */
-  readonly #faults = new Map<Feed, unknown>()
+  readonly #errors = new Map<Feed, unknown>()
   readonly #nearest: NearestReplicas
   #routedAtMs = Number.NEGATIVE_INFINITY
   #isClosed = false
@@ -61,7 +61,7 @@ export class Prefetcher {
     this.#routes.get(feed)?.feeds.delete(feed)
     this.#routes.delete(feed)
     this.#nearest.forget(feed)
-    this.#clearFault(feed)
+    this.#clearError(feed)
   }
 
   close(): void {
@@ -73,7 +73,7 @@ export class Prefetcher {
   async #run(): Promise<void> {
     for (;;) {
       await this.#alarm.sleep(recheckMs)
-      const failed = [...this.#faults].find(([feed]) => this.#routes.get(feed) === undefined)
+      const failed = [...this.#errors].find(([feed]) => this.#routes.get(feed) === undefined)
       if (failed !== undefined && !this.#isClosed) await this.#options.retries.wait(failed[1])
       if (this.#isClosed) return
       if (this.#routes.size > 0 && (await this.#isRoutingDue())) await this.#routeAll()
@@ -121,7 +121,7 @@ export class Prefetcher {
     feed.topicId ??= topicId
     if (topicId !== feed.topicId) {
       const offset = typeof feed.fetchFrom === 'bigint' ? -1 : feed.fetchFrom.offset
-      feed.fault = new LostPositionError('TOPIC_RECREATED', feed, offset)
+      feed.error = new LostPositionError('TOPIC_RECREATED', feed, offset)
       this.#onResponse(feed, true)
       return
     }
@@ -160,7 +160,7 @@ export class Prefetcher {
         this.#moveTo(feed, replicaId, link.feeds.get(feed)!)
       },
       onResponse: (feed, hasChanged) => this.#onResponse(feed, hasChanged),
-      onFault: (feed, error) => this.#fail(feed, error),
+      onError: (feed, error) => this.#fail(feed, error),
     })
     this.#links.set(nodeId, link)
     return link
@@ -168,26 +168,26 @@ export class Prefetcher {
 
   #onResponse(feed: Feed, hasChanged: boolean): void {
     if (feed.isComplete) this.remove(feed)
-    else this.#clearFault(feed)
+    else this.#clearError(feed)
     if (hasChanged) this.#options.onChange(feed)
   }
 
   #fail(feed: Feed, error: unknown): void {
     this.#routes.get(feed)?.feeds.delete(feed)
     this.#routes.set(feed, undefined)
-    this.#faults.set(feed, error)
+    this.#errors.set(feed, error)
     feed.endKnownUntilMs = 0
     feed.hasJustFailed = true
     this.#options.cluster.distrustSourceOf(feed)
-    this.#nearest.onFault(feed, this.#nowMs)
+    this.#nearest.onError(feed, this.#nowMs)
     this.#alarm.wake()
   }
 
   /** Responses for other feeds do not extend the time that the retries give to the first. */
-  #clearFault(feed: Feed): void {
-    if (!this.#faults.has(feed)) return
-    if (this.#faults.keys().next().value === feed) this.#options.retries.reset()
-    this.#faults.delete(feed)
+  #clearError(feed: Feed): void {
+    if (!this.#errors.has(feed)) return
+    if (this.#errors.keys().next().value === feed) this.#options.retries.reset()
+    this.#errors.delete(feed)
   }
 }
 

@@ -22,7 +22,7 @@ const turnRecords = 100
 /** A loop over buffered records never leaves the microtask queue, so the event loop gets a turn after this time. */
 const turnMs = 10
 
-/** The records of the ranges, each partition in order. Throws `LostPositionError`, and any fault that outlasts the timeout. */
+/** The records of the ranges, each partition in order. Throws `LostPositionError`, and any error that outlasts the timeout. */
 export async function* readFeeds({
   cluster,
   ranges,
@@ -83,7 +83,7 @@ export async function* readFeeds({
           signal.throwIfAborted()
         }
         if (!feed.isExhausted) continue
-        if (feed.fault !== undefined) throw feed.fault
+        if (feed.error !== undefined) throw feed.error
         feeds.delete(name)
       }
       if (!isIdle || feeds.size === 0) continue

@@ -55,7 +55,7 @@ export class Upkeep {
     this.#repeatedAtMs = nowMs
     for (const partition of owned) {
       const { topicPartition, topicId = zeroUuid, feed, drained } = partition
-      const isRead = feed !== undefined && feed.fault === undefined && drained === undefined
+      const isRead = feed !== undefined && feed.error === undefined && drained === undefined
       if (isRead && topicIds.get(topicPartition.topic) === topicId) repeatCommit(partition)
     }
   }

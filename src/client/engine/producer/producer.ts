@@ -40,7 +40,7 @@ export interface ProducerOptions {
   readonly findTopic?: (name: string) => Promise<TopicMetadata>
   /** A failed batch also fails all later records of its partition. By default a bad record fails alone. */
   readonly stopsAtFailure?: boolean
-  /** Makes the error with which a record is rejected. Default: the fault itself. */
+  /** Makes the error with which a record is rejected. Default: the error itself. */
   readonly errorOf?: (error: unknown, mayBeStored: boolean) => unknown
 }
 

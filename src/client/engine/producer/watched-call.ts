@@ -1,7 +1,7 @@
 import type { Timer } from '../../../foundation/platform/index.ts'
 import type { Cluster, Role } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
-import { connectionFaultText } from '../errors.ts'
+import { connectionErrorText } from '../errors.ts'
 
 interface Watch {
   readonly connection: BrokerConnection
@@ -27,7 +27,7 @@ export function startWatch(cluster: Cluster, watch: Watch): Timer {
     connection.abandon(`No response to ${subject} within ${timeoutMs} ms`),
   )
   const replaced = cluster.whenReplaced(nodeId, role, expectedMs, (error) =>
-    connection.abandon(connectionFaultText(error)),
+    connection.abandon(connectionErrorText(error)),
   )
   return {
     cancel: () => {

@@ -54,6 +54,6 @@ export function rulesOutOtherLeader(reaches: ReadonlyMap<number, Reach>, leaderI
 }
 
 function isRefusal(error: unknown): boolean {
-  if (error instanceof ClusterUnreachableError) return error.faults.length > 0 && error.faults.every(isRefusal)
+  if (error instanceof ClusterUnreachableError) return error.errors.length > 0 && error.errors.every(isRefusal)
   return error instanceof NetworkError && error.systemCode === 'ECONNREFUSED'
 }

@@ -1,5 +1,5 @@
 import type { Cluster } from '../cluster.ts'
-import { connectionFaultText } from '../errors.ts'
+import { connectionErrorText } from '../errors.ts'
 import type { FetcherHandlers } from '../fetcher.ts'
 import type { Delivery } from './delivery.ts'
 import { ShareConsumer, type ShareConsumerOptions } from './share-consumer.ts'
@@ -25,7 +25,7 @@ export class ShareReader {
       ...options,
       capacity,
       maxOutageMs: cluster.timeoutMs,
-      onProblem: (error) => options.onProblem(connectionFaultText(error)),
+      onProblem: (error) => options.onProblem(connectionErrorText(error)),
       onDeliveries: (deliveries) => void this.#handOver(deliveries),
     })
   }

@@ -1,4 +1,4 @@
-import { type MetadataImage, securityLevelFault } from '../../metadata/index.ts'
+import { type MetadataImage, securityLevelProblem } from '../../metadata/index.ts'
 import { maxRecordsPerRequest } from '../decision.ts'
 
 /** A refused change of ACLs or quotas. */
@@ -22,6 +22,6 @@ export function tooManyChanges(subject: string): AccessRefusal {
 
 /** Refuses while the cluster may have nodes that cannot read the records. */
 export function levelRefusal(image: MetadataImage): AccessRefusal | undefined {
-  const message = securityLevelFault(image)
+  const message = securityLevelProblem(image)
   return message === undefined ? undefined : { ok: false, reason: 'unsupported-version', message }
 }

@@ -5,7 +5,7 @@ import {
   aclCodes,
   clusterResourceName,
   matchesAclFilter,
-  stringSizeFault,
+  stringSizeProblem,
 } from '../../../foundation/protocol/index.ts'
 import type { AccessControlEntry, MetadataImage, MetadataRecord } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerRequest } from '../decision.ts'
@@ -28,8 +28,8 @@ export function createAcls(
   const added = new Set<string>()
   const records: MetadataRecord[] = []
   const response = acls.map((acl, i): CreateAclResult => {
-    const fault = faultOf(acl)
-    if (fault !== undefined) return invalidRequest(fault)
+    const problem = problemOf(acl)
+    if (problem !== undefined) return invalidRequest(problem)
     const key = keyOf(acl)
     if (added.has(key) || image.security.acls.has(acl)) return { ok: true }
     added.add(key)
@@ -53,8 +53,8 @@ export function deleteAcls(image: MetadataImage, filters: readonly AclFilter[]):
   let comparedCount = 0
   const ids: Uuid[] = []
   const response = filters.map((filter): DeleteAclsResult => {
-    const fault = codeFault(filter, [aclCodes.any])
-    if (fault !== undefined) return invalidRequest(fault)
+    const problem = codeProblem(filter, [aclCodes.any])
+    if (problem !== undefined) return invalidRequest(problem)
     if (comparedCount > maxComparedPerRequest) {
       return invalidRequest('The filters are too broad for one request: name a resource or a principal, or send fewer')
     }
@@ -70,7 +70,7 @@ export function deleteAcls(image: MetadataImage, filters: readonly AclFilter[]):
   return { records: [...new Set(ids)].map((id) => ({ type: 'RemoveAccessControlEntry', id })), response }
 }
 
-function faultOf(acl: AclBinding): string | undefined {
+function problemOf(acl: AclBinding): string | undefined {
   const { resourceType, resourceName, patternType, principal, host } = acl
   if (patternType === aclCodes.pattern.match)
     return 'The pattern type MATCH is for filters: expected LITERAL or PREFIXED'
@@ -83,10 +83,10 @@ function faultOf(acl: AclBinding): string | undefined {
     return `Host '${host.slice(0, 100)}': expected *, an IP address, or a block such as 10.0.0.0/8`
   }
   return (
-    stringSizeFault('The resource name', resourceName) ??
-    stringSizeFault('The principal', principal) ??
-    stringSizeFault('The host', host) ??
-    codeFault(acl, [])
+    stringSizeProblem('The resource name', resourceName) ??
+    stringSizeProblem('The principal', principal) ??
+    stringSizeProblem('The host', host) ??
+    codeProblem(acl, [])
   )
 }
 
@@ -97,7 +97,7 @@ const enumerations = [
   ['permissionType', aclCodes.permission],
 ] as const
 
-function codeFault(acl: AclFilter, alsoAllowed: readonly number[]): string | undefined {
+function codeProblem(acl: AclFilter, alsoAllowed: readonly number[]): string | undefined {
   for (const [field, codes] of enumerations) {
     const allowed = [...alsoAllowed, ...Object.values<number>(codes)]
     if (!allowed.includes(acl[field])) return `${field} ${acl[field]}: expected ${allowed[0]} to ${allowed.at(-1)}`

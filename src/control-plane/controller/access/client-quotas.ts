@@ -1,5 +1,5 @@
 import { ipAddressOf } from '../../../foundation/base/index.ts'
-import { stringSizeFault } from '../../../foundation/protocol/index.ts'
+import { stringSizeProblem } from '../../../foundation/protocol/index.ts'
 import {
   type MetadataImage,
   type MetadataRecord,
@@ -34,15 +34,15 @@ export function alterClientQuotas(
   const response = requests.map((request): AlterQuotaResult => {
     const { entity, changes } = request
     if (repeated.has(request)) return invalidRequest('Duplicate entity in the request')
-    const fault = entityFault(entity) ?? changesFault(request) ?? nameSizeFault(request)
-    if (fault !== undefined) return invalidRequest(fault)
+    const problem = entityProblem(entity) ?? changesProblem(request) ?? nameSizeProblem(request)
+    if (problem !== undefined) return invalidRequest(problem)
     if (!validateOnly) for (const { key, value } of changes) records.push({ type: 'ClientQuota', entity, key, value })
     return { ok: true }
   })
   return { records, response }
 }
 
-function entityFault(entity: QuotaEntity): string | undefined {
+function entityProblem(entity: QuotaEntity): string | undefined {
   if (entity.length === 0) return 'The entity is empty'
   if (new Set(entity.map(({ entityType }) => entityType)).size < entity.length) return 'Duplicate entity type'
   for (const { entityType, entityName } of entity) {
@@ -59,16 +59,16 @@ function entityFault(entity: QuotaEntity): string | undefined {
 }
 
 /** A quota that an earlier release stored under such a name can still be removed. */
-function nameSizeFault({ entity, changes }: AlterQuotaRequest): string | undefined {
+function nameSizeProblem({ entity, changes }: AlterQuotaRequest): string | undefined {
   if (changes.every(({ value }) => value === null)) return undefined
   return entity
-    .map(({ entityType, entityName }) => stringSizeFault(`The name of the ${entityType}`, entityName))
+    .map(({ entityType, entityName }) => stringSizeProblem(`The name of the ${entityType}`, entityName))
     .find(Boolean)
 }
 
 const fractionalKeys: readonly string[] = [quotaKeys.request, quotaKeys.mutation]
 
-function changesFault({ entity, changes }: AlterQuotaRequest): string | undefined {
+function changesProblem({ entity, changes }: AlterQuotaRequest): string | undefined {
   const isAddress = entity[0]?.entityType === 'ip'
   const keys: readonly string[] = isAddress
     ? [quotaKeys.connect]

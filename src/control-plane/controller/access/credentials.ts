@@ -1,5 +1,5 @@
 import { type ScramVerifier, scramIterations, scramMechanisms } from '../../../foundation/protocol/index.ts'
-import { findCredential, type MetadataImage, type MetadataRecord, securityLevelFault } from '../../metadata/index.ts'
+import { findCredential, type MetadataImage, type MetadataRecord, securityLevelProblem } from '../../metadata/index.ts'
 import type { Decision } from '../decision.ts'
 
 export interface CredentialChange {
@@ -54,8 +54,8 @@ export function alterCredentials(
 }
 
 function requestRefusal(image: MetadataImage, changes: readonly CredentialChange[]): CredentialRefusal | undefined {
-  const levelFault = securityLevelFault(image)
-  if (levelFault !== undefined) return refuse('unsupported-version', levelFault)
+  const levelProblem = securityLevelProblem(image)
+  if (levelProblem !== undefined) return refuse('unsupported-version', levelProblem)
   if (changes.length <= maxChanges) return undefined
   return refuse('policy-violation', `The request has ${changes.length} changes; expected at most ${maxChanges}`)
 }

@@ -137,8 +137,8 @@ function isrRefusal(image: MetadataImage, partition: PartitionImage, change: Isr
     }
   }
   for (const member of change.isr) {
-    const fault = memberFault(image, member)
-    if (fault !== undefined) return refuse('ineligible-replica', `Broker ${member.brokerId} ${fault}`)
+    const problem = memberProblem(image, member)
+    if (problem !== undefined) return refuse('ineligible-replica', `Broker ${member.brokerId} ${problem}`)
   }
   return undefined
 }
@@ -146,11 +146,11 @@ function isrRefusal(image: MetadataImage, partition: PartitionImage, change: Isr
 /** True if a new member is ineligible only for the present. A broker epoch that has ended never returns. */
 function addsInactiveBroker(image: MetadataImage, { isr }: PartitionImage, change: IsrChange): boolean {
   return change.isr.some(
-    ({ brokerId }) => !isr.includes(brokerId) && memberFault(image, { brokerId, brokerEpoch: null }) !== undefined,
+    ({ brokerId }) => !isr.includes(brokerId) && memberProblem(image, { brokerId, brokerEpoch: null }) !== undefined,
   )
 }
 
-function memberFault(image: MetadataImage, { brokerId, brokerEpoch }: IsrChange['isr'][number]): string | undefined {
+function memberProblem(image: MetadataImage, { brokerId, brokerEpoch }: IsrChange['isr'][number]): string | undefined {
   const broker = image.cluster.broker(brokerId)
   if (broker === undefined) return 'is not registered'
   if (broker.inControlledShutdown) return 'is shutting down'

@@ -3,7 +3,7 @@ import { type MetadataImage, type MetadataRecord, noLeader } from '../../metadat
 import { isActive } from '../elections/partition-change.ts'
 
 /** The reason why a client's replica assignment is invalid, if any. `factor` is the required count, if there is one. */
-export function assignmentFault(
+export function assignmentProblem(
   image: MetadataImage,
   replicas: readonly BrokerId[],
   factor: number | undefined,

@@ -2,7 +2,7 @@ import type { BrokerId } from '../../../foundation/base/index.ts'
 import { isSchemaStore, scheduleTargetOf } from '../../../foundation/config/index.ts'
 import type { MetadataImage, MetadataRecord, TopicImage } from '../../metadata/index.ts'
 import { type ControllerSettings, type Decision, maxRecordsPerRequest } from '../decision.ts'
-import { assignmentFault, partitionRecords } from '../placement/assignment.ts'
+import { assignmentProblem, partitionRecords } from '../placement/assignment.ts'
 import { placePartitions } from '../placement/placement.ts'
 import { addedLeaderEpoch } from '../recovery/skipped-counters.ts'
 import type { CreatePartitionsRequest, CreatePartitionsResult } from '../requests.ts'
@@ -96,9 +96,9 @@ function replicasOf(
     return placement.ok ? placement : refuse(name, 'invalid-replication-factor', placement.message)
   }
   for (const [i, replicas] of assignments.entries()) {
-    const fault = assignmentFault(image, replicas, factor)
-    if (fault === undefined) continue
-    return refuse(name, 'invalid-replica-assignment', `Partition ${partitions.length + i}: ${fault}`)
+    const problem = assignmentProblem(image, replicas, factor)
+    if (problem === undefined) continue
+    return refuse(name, 'invalid-replica-assignment', `Partition ${partitions.length + i}: ${problem}`)
   }
   return { ok: true, replicas: assignments }
 }

@@ -1,6 +1,6 @@
 import { metadataTopic } from '../../../foundation/base/index.ts'
 import { isInternalTopic, isSchemaStore, scheduleTargetOf } from '../../../foundation/config/index.ts'
-import { type MetadataImage, scheduleFault } from '../../metadata/index.ts'
+import { type MetadataImage, scheduleProblem } from '../../metadata/index.ts'
 
 /**
  * Checks the `schedule.target` settings of one request against the cluster and against each other. A target is never a
@@ -20,7 +20,7 @@ export class ScheduleTargets {
     const target = scheduleTargetOf(configs)
     if (target === undefined) return undefined
     if (target !== scheduleTargetOf(this.#image.configs.of('topic', topic))) {
-      const error = scheduleFault(this.#image) ?? this.#errorOf(topic, target)
+      const error = scheduleProblem(this.#image) ?? this.#errorOf(topic, target)
       if (error !== undefined) return `schedule.target=${target}: ${error}`
       this.#all().set(topic, target)
     }

@@ -56,7 +56,7 @@ export interface BrokerLifecycleOptions {
   /** The controller had entry `index` when it answered the heartbeat of the monotonic time `sentAtMs`. */
   readonly onHead?: (index: number, sentAtMs: number) => void
   /** The broker can't be part of the cluster any more. */
-  readonly onFault: (error: Error) => void
+  readonly onError: (error: Error) => void
 }
 
 /** Heartbeat interval while waiting to be unfenced or allowed to stop. */
@@ -206,7 +206,7 @@ export class BrokerLifecycle {
   }
 
   async #beat(dueMs: number): Promise<void> {
-    const { platform, heartbeatTimeoutMs, logger, hungThreads, findTrouble, onFault } = this.#options
+    const { platform, heartbeatTimeoutMs, logger, hungThreads, findTrouble, onError } = this.#options
     this.#isBeating = true
     this.#isDueAgain = false
     // A hung data thread holds the heartbeat back, as a hung event loop does.
@@ -226,7 +226,7 @@ export class BrokerLifecycle {
     } catch (error) {
       if (this.#isStopped) return
       if (!(error instanceof CoordinationError) || isFinal(error)) {
-        onFault(errorOf(error))
+        onError(errorOf(error))
         return
       }
       logger.warn({ reason: error.reason }, 'heartbeat failed')

@@ -2,13 +2,13 @@ import { messageOf } from '../../../foundation/base/index.ts'
 import { type NodeDescription, type NodeMessages, RpcError, type RpcNetwork, type RpcTarget } from '../../rpc/index.ts'
 import type { GrowingTimeout } from './growing-timeout.ts'
 
-/** The fault of a node that has not opened its metadata log yet. Release 0.14 sends the same text. */
-export const startingFault = 'The node is starting'
+/** The problem of a node that has not opened its metadata log yet. Release 0.14 sends the same text. */
+export const startingText = 'The node is starting'
 
 export type Described =
-  | { readonly description: NodeDescription; readonly fault: undefined }
-  /** `fault` is human-readable. */
-  | { readonly description: undefined; readonly fault: string }
+  | { readonly description: NodeDescription; readonly problem: undefined }
+  /** `problem` is human-readable. */
+  | { readonly description: undefined; readonly problem: string }
 
 /**
  * Asks the node at `target` to describe itself, on a new channel. Never rejects: the node may still be starting.
@@ -25,11 +25,11 @@ export async function describeNode(
   try {
     const request = messages.describeRequest.encode({ clusterId, nodeId })
     const description = messages.nodeDescription.decode(await channel.call('Describe', request, timeout.ms))
-    return { description, fault: undefined }
+    return { description, problem: undefined }
   } catch (error) {
     if (error instanceof RpcError && error.reason === 'deadline-exceeded') timeout.grow()
     const isRefused = error instanceof RpcError && error.reason === 'connection-refused'
-    return { description: undefined, fault: isRefused ? 'nothing is listening there' : messageOf(error) }
+    return { description: undefined, problem: isRefused ? 'nothing is listening there' : messageOf(error) }
   } finally {
     channel.close()
   }

@@ -142,8 +142,8 @@ export async function formQuorum(options: FormationOptions): Promise<Formation> 
       if (missing.length === 0 && mayDecide(found, round, options)) return decide(found, options)
     } else if (found.every((each) => isOwn(each, options))) throw new CoordinationError('wrong-cluster', obstacle)
     if (round % roundsPerReport === roundsBeforeReport) {
-      const waitsFor = missing.map(({ voterAddress, fault, description }) => {
-        return `${nameOf(voterAddress)} (${fault ?? `node ${description?.nodeId}, an observer that does not know the voters yet`})`
+      const waitsFor = missing.map(({ voterAddress, problem, description }) => {
+        return `${nameOf(voterAddress)} (${problem ?? `node ${description?.nodeId}, an observer that does not know the voters yet`})`
       })
       if (obstacle !== undefined) logger.error({ waitsFor, reason: obstacle }, 'waiting for a node with the metadata')
       else if (missing.length > 0) logger.info({ waitsFor }, 'waiting for all voters to form a new cluster')
@@ -177,9 +177,9 @@ export function obstacleOf({
 /** Result of querying one address. */
 interface Found {
   readonly voterAddress: VoterAddress
-  /** Undefined if no node or the wrong node answered. `fault` then explains it. */
+  /** Undefined if no node or the wrong node answered. `problem` then explains it. */
   readonly description: NodeDescription | undefined
-  readonly fault: string | undefined
+  readonly problem: string | undefined
 }
 
 async function askAll(
@@ -193,12 +193,12 @@ async function askAll(
       const { id, target } = voterAddress
       const isOwnAddress =
         voterAddress === ownAddress || ((id === undefined || id === nodeId) && own?.listensAt(target))
-      if (isOwnAddress) return { voterAddress, description: own!.describe(), fault: undefined }
-      const { description, fault } = await describeNode({ network, messages }, target, nodeId, timeout, clusterId)
+      if (isOwnAddress) return { voterAddress, description: own!.describe(), problem: undefined }
+      const { description, problem } = await describeNode({ network, messages }, target, nodeId, timeout, clusterId)
       if (description === undefined || id === undefined || description.nodeId === id || id === nodeId) {
-        return { voterAddress, description, fault }
+        return { voterAddress, description, problem }
       }
-      return { voterAddress, description: undefined, fault: `node ${description.nodeId} responds there` }
+      return { voterAddress, description: undefined, problem: `node ${description.nodeId} responds there` }
     }),
   )
 }

@@ -109,7 +109,7 @@ export class LocalQuorum implements MetadataQuorum {
   /** The image when this node last won an election. Undefined once its controller is active. */
   #imageAtElection: MetadataImage | undefined
   #isStopping = false
-  #fault: Error | undefined
+  #error: Error | undefined
 
   /** `commits`, where it is given, hears of everything before the listener does. */
   constructor(options: LocalQuorumOptions, commits?: CommitListener) {
@@ -140,7 +140,7 @@ export class LocalQuorum implements MetadataQuorum {
       sessionTimeoutMs,
       witnesses: options.witnesses,
       resignFor: (brokerId) => brokerId === options.brokerId && this.resign('stalled-disk'),
-      onFault: (error) => this.#onFault(error),
+      onError: (error) => this.#onError(error),
     })
     this.#activation = new ControllerActivation(this.#controller, options)
     this.#leader = new LeaderChannel(raft, this.#controller, options.checkEndpoint)
@@ -175,7 +175,7 @@ export class LocalQuorum implements MetadataQuorum {
       if (raft.writeStall.leader !== undefined) this.#activation.end()
       this.#changed()
     })
-    raft.onFault((error) => this.#onFault(error))
+    raft.onError((error) => this.#onError(error))
     raft.onFullDisk(() => {
       if (this.#isStopping) void raft.stop()
       this.#changed()
@@ -278,9 +278,9 @@ export class LocalQuorum implements MetadataQuorum {
     await this.#raft.transferLeadership() // does nothing where there is nobody to take it
   }
 
-  /** Ends this node's part in the quorum, as after a fault of its log. */
+  /** Ends this node's part in the quorum, as after an error of its log. */
   fail(error: Error): void {
-    this.#onFault(error)
+    this.#onError(error)
   }
 
   waitForRoom(): void {
@@ -336,7 +336,7 @@ export class LocalQuorum implements MetadataQuorum {
       const { raft, platform, logger } = this.#options
       const { loop } = this.#controller
       this.#rescueFollowUp = new RescueFollowUp({ raft, loop, leader: this.#leader, timers: platform.timers, logger })
-      this.#rescueFollowUp.run().catch((error: unknown) => this.#onFault(error))
+      this.#rescueFollowUp.run().catch((error: unknown) => this.#onError(error))
     } else {
       this.#logger.info({ controllerEpoch: term, cause }, 'no longer the controller')
       this.#activation.end()
@@ -359,10 +359,10 @@ export class LocalQuorum implements MetadataQuorum {
     }
   }
 
-  #onFault(cause: unknown): void {
-    if (this.#fault !== undefined) return
-    this.#fault = errorOf(cause)
+  #onError(cause: unknown): void {
+    if (this.#error !== undefined) return
+    this.#error = errorOf(cause)
     this.#giveUp(new CoordinationError('stopped', 'The metadata quorum has failed on this node', { cause }))
-    this.#listener?.onFault(this.#fault)
+    this.#listener?.onError(this.#error)
   }
 }

@@ -99,9 +99,9 @@ export class LeaderChannel implements ControllerChannel {
       ({ id, directoryId }) => id === voter.id && directoryId === voter.directoryId,
     )
     const isStored = known !== undefined && voters.includes(known) && known.endpoint === voter.endpoint
-    const fault = known === undefined || isStored ? undefined : await this.#checkEndpoint?.(voter)
-    if (fault === undefined) return undefined
-    const message = `Node ${voter.id} does not respond at ${voter.endpoint} (${fault}): check its controller listener in advertised.listeners`
+    const problem = known === undefined || isStored ? undefined : await this.#checkEndpoint?.(voter)
+    if (problem === undefined) return undefined
+    const message = `Node ${voter.id} does not respond at ${voter.endpoint} (${problem}): check its controller listener in advertised.listeners`
     // Kafka answers REQUEST_TIMED_OUT too.
     return { ok: true, index: 0, response: { ok: false, reason: 'timeout', message } }
   }

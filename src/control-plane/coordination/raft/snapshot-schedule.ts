@@ -26,7 +26,7 @@ export class SnapshotSchedule {
   #isStopped: boolean = false
 
   /**
-   * `image`: the latest that is applied. `save` rejects only when the node has a fault, which is reported elsewhere.
+   * `image`: the latest that is applied. `save` rejects only when the node has an error, which is reported elsewhere.
    */
   constructor(options: {
     readonly limits: SnapshotLimits
@@ -85,7 +85,7 @@ export class SnapshotSchedule {
     try {
       await this.#save(image.index as LogIndex, data)
     } catch {
-      // The Raft node stopped by itself and told its fault listeners; the log still has every entry.
+      // The Raft node stopped by itself and told its error listeners; the log still has every entry.
     }
   }
 }

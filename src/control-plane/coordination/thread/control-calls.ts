@@ -47,6 +47,6 @@ export interface NodeCalls {
   committed(entries: SentEntries): void
   snapshot(snapshot: { readonly index: number; readonly term: number; readonly data: Uint8Array }): void
   state(state: QuorumState): void
-  fault(error: SentError): void
+  onError(error: SentError): void
   log(line: SentLogLine): void
 }

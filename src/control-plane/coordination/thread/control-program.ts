@@ -83,7 +83,7 @@ class ControlHost {
         quorum.listen({
           onStep: () => undefined, // the node replays the entries itself
           onChange: () => this.#tellState(),
-          onFault: (error) => this.#node.tell('fault', sentError(error)),
+          onError: (error) => this.#node.tell('onError', sentError(error)),
         })
         this.#quorum = quorum
       },

@@ -28,7 +28,7 @@ export interface ControlThreadOptions {
 /**
  * A control plane in a thread of its own, as the node sees it. The Raft log is on disk and the peers are reached by
  * gRPC: neither can be replaced, since only plain data crosses to the thread. An unexpected thread exit is a quorum
- * fault.
+ * error.
  */
 export class ControlThread implements ControlPlane {
   readonly #thread: Thread
@@ -103,13 +103,13 @@ class ThreadQuorum implements MetadataQuorum {
       this.#change(() => {
         this.#state = state
       }),
-    fault: (error) => this.end(receivedError(error)),
+    onError: (error) => this.end(receivedError(error)),
   }
   readonly #control: Remote<ControlCalls>
   readonly #loader: MetadataLoader
   #listener: QuorumListener | undefined
   #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false, slowWriteMs: 0 }
-  #fault: Error | undefined
+  #error: Error | undefined
   #stopped: Promise<void> | undefined
 
   constructor(control: Remote<ControlCalls>, clusterId: string) {
@@ -132,7 +132,7 @@ class ThreadQuorum implements MetadataQuorum {
 
   async start(): Promise<void> {
     await this.#control.call('start')
-    if (this.#fault !== undefined) throw this.#fault
+    if (this.#error !== undefined) throw this.#error
   }
 
   ask<Kind extends ControllerRequestKind>(
@@ -158,15 +158,15 @@ class ThreadQuorum implements MetadataQuorum {
     return this.#stopped
   }
 
-  /** Ignores the rejection caused by the thread's fault, which was already reported. */
+  /** Ignores the rejection caused by the thread's error, which was already reported. */
   #unlessEnded(done: Promise<void>): Promise<void> {
     return done.catch((error: unknown) => {
-      if (error !== this.#fault) throw error
+      if (error !== this.#error) throw error
     })
   }
 
   #change(apply: () => void): void {
-    if (this.#fault !== undefined) return
+    if (this.#error !== undefined) return
     try {
       apply()
       this.#listener?.onChange()
@@ -176,10 +176,10 @@ class ThreadQuorum implements MetadataQuorum {
   }
 
   /** Reports a fatal error, once. */
-  end(fault: Error): void {
-    if (this.#fault !== undefined) return
-    this.#fault = fault
+  end(error: Error): void {
+    if (this.#error !== undefined) return
+    this.#error = error
     this.#state = { ...this.#state, leaderId: null, isActive: false }
-    this.#listener?.onFault(fault)
+    this.#listener?.onError(error)
   }
 }

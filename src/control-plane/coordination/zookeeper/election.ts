@@ -34,7 +34,7 @@ interface ElectionOptions {
   readonly onRegistered: () => void
   /** The controller changed. `mandate` is given if it is this broker. */
   readonly onController: (controller: ControllerFacts | undefined, mandate?: Mandate) => void
-  readonly onFault: (error: unknown) => void
+  readonly onError: (error: unknown) => void
 }
 
 const retryMs = 1000
@@ -169,7 +169,7 @@ export class Election {
   #onError(error: unknown): void {
     if (this.#isStopped) return
     if (!(error instanceof ZooKeeperError || error instanceof ZnodeError)) {
-      this.#options.onFault(error)
+      this.#options.onError(error)
       return
     }
     const reason = error.message

@@ -234,7 +234,7 @@ export class ZooKeeperController implements ControllerChannel {
       settings,
       localBrokerId: undefined,
       liveness: { isAlive: (run) => this.#isAlive(run), expired: (runs) => runs.filter((run) => !this.#isAlive(run)) },
-      onFault: this.#onError,
+      onError: this.#onError,
     })
     const activation = new ControllerActivation(active, this.#options)
     this.#stopping.signal.addEventListener('abort', () => {

@@ -99,7 +99,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   /** Resolves when the broker has its znode. */
   async start(registration?: BrokerRegistration): Promise<void> {
     assert(registration !== undefined, 'every node is a broker in ZooKeeper mode')
-    this.#sessions = this.#keepSessions(registration).catch((error: unknown) => this.#onFault(error))
+    this.#sessions = this.#keepSessions(registration).catch((error: unknown) => this.#onError(error))
     await unlessAborted(this.#registered.promise, this.#options.signal)
     this.#isStarted = true
   }
@@ -200,7 +200,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
           isCandidate: () => !this.#isLeaving,
           onRegistered: () => this.#registered.resolve(),
           onController: (controller, mandate) => this.#onController(controller, mandate),
-          onFault: (error) => this.#onFault(error),
+          onError: (error) => this.#onError(error),
         })
         this.#election.start()
         if (session.state !== 'expired') await unlessAborted(ended.promise, signal)
@@ -251,7 +251,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
       onError: ({ reason }) => {
         followed.hasCrashed = reason === 'connection-refused'
       },
-    }).catch((error: unknown) => this.#onFault(error))
+    }).catch((error: unknown) => this.#onError(error))
   }
 
   #lead(mandate: Mandate): void {
@@ -262,7 +262,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
           this.#options.logger.warn({ reason: error.message }, 'controller cannot write, resigning')
           this.#endMandate('write-failed')
           this.#election?.standAgain()
-        } else this.#onFault(error)
+        } else this.#onError(error)
       },
     })
     this.#local = local
@@ -280,10 +280,10 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     this.#listener?.onChange()
   }
 
-  #onFault(cause: unknown): void {
+  #onError(cause: unknown): void {
     if (this.#stopping.signal.aborted) return
     this.#halt()
-    if (this.#isStarted) this.#listener?.onFault(errorOf(cause))
+    if (this.#isStarted) this.#listener?.onError(errorOf(cause))
     else this.#registered.reject(cause)
   }
 }

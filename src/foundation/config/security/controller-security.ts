@@ -34,14 +34,14 @@ export function closesControllerListener(
   if (!controllerSecurity?.protocol.startsWith('SASL_')) return false
   const { name, protocol } = controllerSecurity
   const key = 'listener.security.protocol.map'
-  const fault = `${key}=${name}:${protocol}: no ${isUnusable ? 'usable ' : ''}login is configured for controllers`
+  const problem = `${key}=${name}:${protocol}: no ${isUnusable ? 'usable ' : ''}login is configured for controllers`
   const remedy = `set sasl.mechanism.controller.protocol=PLAIN, and username and password in ${keyOf(name, 'plain.sasl.jaas.config')}`
   if (protocol === 'SASL_SSL' && !isUnusable) {
-    if (!isAlone) warnings.push(`${fault}, so they require client certificates instead; ${remedy}`)
+    if (!isAlone) warnings.push(`${problem}, so they require client certificates instead; ${remedy}`)
     return false
   }
-  if (needsPeers) problems.push({ key, message: `${fault}; ${remedy}` })
-  else warnings.push(`${fault}, so ${name} stays closed and this node runs alone; for a cluster, ${remedy}`)
+  if (needsPeers) problems.push({ key, message: `${problem}; ${remedy}` })
+  else warnings.push(`${problem}, so ${name} stays closed and this node runs alone; for a cluster, ${remedy}`)
   return !needsPeers
 }
 
@@ -64,10 +64,10 @@ export function resolveControllerPeers(
     ({ name, securityProtocol }) =>
       securityProtocol.startsWith('SASL_') || tls.get(name)?.config.clientAuth === 'required',
   )
-  const refuse = (fault: string, remedy: string) => {
+  const refuse = (problem: string, remedy: string) => {
     if (values.allowOpenControllerListener) return
     const acceptance = `If only trusted machines reach it, set ${accessKeys.allowOpenControllerListener.name}=true, or the variable ROOKERY_ALLOW_OPEN_CONTROLLER_LISTENER`
-    const message = `${fault} can read and change users and ACLs. ${remedy}. ${acceptance}`
+    const message = `${problem} can read and change users and ACLs. ${remedy}. ${acceptance}`
     problems.push({ key: 'listener.security.protocol.map', message })
   }
   const allowsAnonymous = client.length > 0 && values.allowEveryoneIfNoAclFound

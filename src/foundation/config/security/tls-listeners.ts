@@ -38,7 +38,7 @@ export function resolveNodeTls(
   const add = (settings: TlsSettings): TlsConfig => {
     const found: ConfigProblem[] = []
     const { config, principalRules, ...read } = resolveTls(settings, found)
-    // Listeners share most settings, and so their faults.
+    // Listeners share most settings, and so their problems.
     problems.push(...found.filter(({ message }) => !problems.some((known) => known.message === message)))
     warnings.push(...read.warnings.filter((warning) => !warnings.includes(warning)))
     for (const key of read.used) used.add(key)

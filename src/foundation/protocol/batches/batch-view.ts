@@ -301,7 +301,7 @@ export class BatchView {
 }
 
 /**
- * Result of checking a batch. The faults are:
+ * Result of checking a batch. The problems are:
  * - `truncated`: the data ends before the header or the declared length does
  * - `magic`: another format
  * - `length`: shorter than its own header

@@ -1,5 +1,5 @@
 import { addTimestamps, setVarint, VarintReader, varintSize } from '../encoding/varint.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import type { BatchView } from './batch-view.ts'
 import { readHeaders, skipHeaders } from './record-headers.ts'
 import { beginRecord, checkCount, endRecord, type RecordContent } from './records.ts'

@@ -10,7 +10,7 @@
  * header: use it only to hand them to an application that asks for them.
  */
 import { type FieldReader, setVarint, VarintReader, varintSize } from '../encoding/varint.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 
 export interface RecordHeader {
   readonly key: string

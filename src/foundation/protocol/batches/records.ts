@@ -1,7 +1,7 @@
 import { ChunkReader } from '../compression/chunk-reader.ts'
 import { type Codec, codecById, decompress } from '../compression/compression.ts'
 import { addTimestamps, type FieldReader, setVarint, VarintReader, varintSize } from '../encoding/varint.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import { BatchView } from './batch-view.ts'
 import { copyBytes, type RecordHeaders, readHeaders, skipHeaders } from './record-headers.ts'
 import { RecordTally } from './record-tally.ts'
@@ -73,7 +73,7 @@ function* generateRecords(batch: BatchView, recordBytes: Buffer): Generator<Kafk
   if (reader.position !== recordBytes.length) throw new CorruptBatchError('Bytes are left after the last record')
 }
 
-/** Summary of a batch's records, or the first fault found. */
+/** Summary of a batch's records, or the first problem found. */
 export type RecordWalk =
   | {
       readonly ok: true

@@ -1,5 +1,5 @@
 import { codecLibraries } from '../compression/codec-libraries.ts'
-import { copyInput, kernelFault, kernels } from '../kernels/kernels.ts'
+import { copyInput, kernelProblem, kernels } from '../kernels/kernels.ts'
 
 const polynomial = 0x82f63b78
 /** Below this size, the copy into the kernel's memory takes longer than the table. */
@@ -24,7 +24,7 @@ export function crc32cOf(bytes: Uint8Array, start: number, end: number, previous
     start += length
   }
   if (start >= end) return crc >>> 0
-  if (end - start >= minNativeBytes && kernelFault() !== undefined) {
+  if (end - start >= minNativeBytes && kernelProblem() !== undefined) {
     if (native === undefined) native = codecLibraries.crc32c?.() ?? null
     if (native !== null) return native(bytes.subarray(start, end), crc >>> 0)
   }

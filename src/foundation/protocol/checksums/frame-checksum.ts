@@ -8,7 +8,7 @@
 import { apis, ownApis } from '../apis.ts'
 import type { Message } from '../encoding/message.ts'
 import type { Writer } from '../encoding/writer.ts'
-import { MalformedRequestError } from '../faults.ts'
+import { MalformedRequestError } from '../encoding-errors.ts'
 import { crc32c } from './crc32c.ts'
 
 /** The varints before the value: one field, tag 10,000, four bytes. */

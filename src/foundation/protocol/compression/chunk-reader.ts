@@ -1,5 +1,5 @@
 import { type FieldReader, VarintReader } from '../encoding/varint.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 
 const maxVarintBytes = 10
 

@@ -3,7 +3,7 @@
  * need only one. In the bundles of `rookery/client` and `rookery/queue`, the build replaces this file with `wasmCodecs`.
  */
 import { createRequire } from 'node:module'
-import { MissingCodecError } from '../faults.ts'
+import { MissingCodecError } from '../encoding-errors.ts'
 import type { CodecLibraries } from './wasm-codecs.ts'
 
 const load = createRequire(import.meta.url)

@@ -2,7 +2,7 @@
 import type { ChargedAccount, Offload, OffloadTask, Platform, Timers } from '../../platform/index.ts'
 import { BatchView } from '../batches/batch-view.ts'
 import { walkChunks } from '../batches/records.ts'
-import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from '../faults.ts'
+import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from '../encoding-errors.ts'
 import { codecById, decompressInChunks } from './compression.ts'
 import { type Flaw, flaws } from './flaws.ts'
 import { maxShortBytes, maxUnpackedBytes } from './unpack-limits.ts'
@@ -44,7 +44,7 @@ export type CompressedWalk =
   | (ReturnType<typeof walkChunks> & { readonly flaw: Flaw | undefined; readonly chunkCount: number })
   | {
       readonly ok: false
-      readonly fault: 'invalid-record' | 'undecodable' | 'too-large' | 'missing-codec'
+      readonly problem: 'invalid-record' | 'undecodable' | 'too-large' | 'missing-codec'
       readonly reason: string
     }
 
@@ -100,7 +100,7 @@ async function walkOnWorker(
 }
 
 function isTooLarge(walked: CompressedWalk): boolean {
-  return !walked.ok && walked.fault === 'too-large'
+  return !walked.ok && walked.problem === 'too-large'
 }
 
 /**
@@ -135,7 +135,7 @@ function walk(
 ): CompressedWalk {
   const codec = codecById(batch.codecId)
   if (codec === undefined || codec === 'none') {
-    return { ok: false, fault: 'undecodable', reason: `Codec ${batch.codecId} is no compression codec` }
+    return { ok: false, problem: 'undecodable', reason: `Codec ${batch.codecId} is no compression codec` }
   }
   let flaw: Flaw | undefined
   const decompressed = decompressInChunks(codec, batch.recordBytes, Math.min(maxBytes, giveUpBytes), (found) => {
@@ -158,15 +158,15 @@ function walk(
     try {
       return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), flaw, ...counter }
     } finally {
-      // A fault of the codec or of the size tells more than the invalid record that it leads to.
+      // A problem of the codec or of the size tells more than the invalid record that it leads to.
       if (Number.isFinite(maxBytes)) for (const _ of chunks);
       else chunks.return()
     }
   } catch (error) {
-    if (error instanceof BatchTooLargeError) return { ok: false, fault: 'too-large', reason: error.message }
-    if (error instanceof MissingCodecError) return { ok: false, fault: 'missing-codec', reason: error.message }
-    if (error instanceof UndecodableBatchError) return { ok: false, fault: 'undecodable', reason: error.message }
-    if (error instanceof CorruptBatchError) return { ok: false, fault: 'invalid-record', reason: error.message }
+    if (error instanceof BatchTooLargeError) return { ok: false, problem: 'too-large', reason: error.message }
+    if (error instanceof MissingCodecError) return { ok: false, problem: 'missing-codec', reason: error.message }
+    if (error instanceof UndecodableBatchError) return { ok: false, problem: 'undecodable', reason: error.message }
+    if (error instanceof CorruptBatchError) return { ok: false, problem: 'invalid-record', reason: error.message }
     throw error
   }
 }

@@ -6,7 +6,7 @@
  * The members are read here, because node:zlib fails on bytes after the last one, and Kafka accepts them.
  */
 import { zlibChunks } from '../../platform/index.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
 
 const magic = 0x1f8b08

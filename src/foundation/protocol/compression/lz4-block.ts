@@ -4,7 +4,7 @@
  *
  *     token: 4 bits of literal length, 4 bits of match length | more length | literals | uint16 distance | more length
  */
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import { type Kernels, kernels } from '../kernels/kernels.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
 

@@ -1,5 +1,5 @@
 import { XxHash32 } from '../checksums/xxhash32.ts'
-import { BatchTooLargeError, CorruptBatchError } from '../faults.ts'
+import { BatchTooLargeError, CorruptBatchError } from '../encoding-errors.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
 import { Lz4BlockDecoder } from './lz4-block.ts'
 

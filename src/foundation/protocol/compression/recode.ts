@@ -2,7 +2,7 @@
 import type { Offload, OffloadTask } from '../../platform/index.ts'
 import type { BatchView } from '../batches/batch-view.ts'
 import { codecOf, renumberRecords } from '../batches/records.ts'
-import { BatchTooLargeError, CorruptBatchError, MissingCodecError } from '../faults.ts'
+import { BatchTooLargeError, CorruptBatchError, MissingCodecError } from '../encoding-errors.ts'
 import { type Codec, compress, decompress } from './compression.ts'
 import { maxShortBytes } from './unpack-limits.ts'
 
@@ -21,9 +21,9 @@ type RecodeInput = Recoding & { readonly bytes: Uint8Array }
 /** Errors lose their class on the way from a worker, so they travel as values. */
 type RecodeResult =
   | { readonly bytes: Uint8Array }
-  | { readonly fault: 'too-large' }
-  | { readonly fault: 'missing'; readonly codec: string; readonly reason: string }
-  | { readonly fault: 'corrupt'; readonly message: string }
+  | { readonly problem: 'too-large' }
+  | { readonly problem: 'missing'; readonly codec: string; readonly reason: string }
+  | { readonly problem: 'corrupt'; readonly message: string }
 
 /** `openRecordBytes` off the event loop. The packed bytes are copied before it returns. */
 export async function openRecordBytesOff(batch: BatchView, maxBytes: number, offload: Offload): Promise<Buffer> {
@@ -36,11 +36,11 @@ export async function recode(bytes: Buffer, recoding: Recoding, offload: Offload
   // An exact copy: a slice would be cloned with all of the memory it is part of.
   const input = { ...recoding, bytes: new Uint8Array(bytes) }
   let result = await offload.run(recodeTask, { ...input, maxBytes: Math.min(input.maxBytes, maxShortBytes) })
-  if ('fault' in result && result.fault === 'too-large' && input.maxBytes > maxShortBytes)
+  if ('problem' in result && result.problem === 'too-large' && input.maxBytes > maxShortBytes)
     result = await offload.run(recodeTask, input)
   if ('bytes' in result) return Buffer.from(result.bytes.buffer, result.bytes.byteOffset, result.bytes.byteLength)
-  if (result.fault === 'too-large') throw new BatchTooLargeError(recoding.maxBytes)
-  if (result.fault === 'missing') throw new MissingCodecError(result.codec, result.reason)
+  if (result.problem === 'too-large') throw new BatchTooLargeError(recoding.maxBytes)
+  if (result.problem === 'missing') throw new MissingCodecError(result.codec, result.reason)
   throw new CorruptBatchError(result.message)
 }
 
@@ -63,19 +63,19 @@ function run({ bytes, from, to, level, maxBytes, renumberedCount }: RecodeInput)
   try {
     if (from !== 'none') records = decompress(from, records, maxBytes)
     if (renumberedCount !== undefined) records = renumberRecords(records, renumberedCount)
-    if (records.length > maxBytes) return { fault: 'too-large' }
+    if (records.length > maxBytes) return { problem: 'too-large' }
     return { bytes: to === 'none' ? records : compress(to, records, level) }
   } catch (error) {
-    if (error instanceof BatchTooLargeError) return { fault: 'too-large' }
-    if (error instanceof MissingCodecError) return { fault: 'missing', codec: error.codec, reason: error.reason }
+    if (error instanceof BatchTooLargeError) return { problem: 'too-large' }
+    if (error instanceof MissingCodecError) return { problem: 'missing', codec: error.codec, reason: error.reason }
     // Compaction passes over a corrupt batch for good, so a lack of memory must not look like one.
     if (error instanceof CorruptBatchError && !isOutOfMemory(error.cause))
-      return { fault: 'corrupt', message: error.message }
+      return { problem: 'corrupt', message: error.message }
     throw error
   }
 }
 
-/** By the texts of V8, zstd and zlib. zstd's "Frame requires too much memory" is a fault of the batch. */
+/** By the texts of V8, zstd and zlib. zstd's "Frame requires too much memory" is a problem of the batch. */
 function isOutOfMemory(cause: unknown): boolean {
   return /allocat|insufficient memory/i.test(String(cause))
 }

@@ -1,4 +1,4 @@
-import { BatchTooLargeError, CorruptBatchError } from '../faults.ts'
+import { BatchTooLargeError, CorruptBatchError } from '../encoding-errors.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { MissingCodecError } from '../faults.ts'
+import { MissingCodecError } from '../encoding-errors.ts'
 
 /** Frames for lz4, and raw blocks for snappy. `lz4` and `snappy` throw for bytes that they cannot handle. */
 interface BlockCodec {

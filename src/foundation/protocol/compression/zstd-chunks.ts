@@ -6,7 +6,7 @@
  * The frames are found here, because a frame that stops after a whole block is a flaw, and not an error: see `flaws.ts`.
  */
 import { zlibChunks } from '../../platform/index.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
 
 const magic = 0xfd2fb528

@@ -1,5 +1,5 @@
 import { assert } from '../../base/index.ts'
-import { UnsupportedFieldError } from '../faults.ts'
+import { UnsupportedFieldError } from '../encoding-errors.ts'
 import {
   type FixedField,
   type FixedType,

@@ -12,7 +12,7 @@ export function isStorable(text: string): boolean {
 }
 
 /** The reason to refuse a string, or undefined if it is storable. `name` is what the message calls the string. */
-export function stringSizeFault(name: string, text: string | null): string | undefined {
+export function stringSizeProblem(name: string, text: string | null): string | undefined {
   if (text === null || isStorable(text)) return undefined
   return `${name} would have ${Buffer.byteLength(text)} bytes of UTF-8: expected at most ${maxStringBytes}`
 }

@@ -1,5 +1,5 @@
 import { AssertionError, keepHiddenClass, type Uuid, uuidFromBytes, zeroUuid } from '../../base/index.ts'
-import { MalformedRequestError } from '../faults.ts'
+import { MalformedRequestError } from '../encoding-errors.ts'
 import { textAt } from './recent-texts.ts'
 
 /** Strings are at most this many bytes on the wire, in either encoding. */
@@ -21,7 +21,7 @@ export const maxElements = 250_000
 
 /**
  * Reads Kafka's primitive types from one buffer, front to back. Nothing is read past the end and nothing is allocated
- * for a claimed length before that many bytes are known to be there: every fault is a `MalformedRequestError`.
+ * for a claimed length before that many bytes are known to be there: every error is a `MalformedRequestError`.
  *
  * `bytes` come out as slices of the buffer: they live as long as it does, and pin it.
  */

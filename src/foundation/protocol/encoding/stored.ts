@@ -1,4 +1,4 @@
-import { MalformedRequestError } from '../faults.ts'
+import { MalformedRequestError } from '../encoding-errors.ts'
 import { decodeMessage, encodeMessage, type Message, type RecordKey } from './message.ts'
 import { Reader } from './reader.ts'
 import type { Fields, InputOf, ValueOf } from './schema.ts'

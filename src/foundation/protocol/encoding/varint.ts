@@ -1,5 +1,5 @@
 import { keepHiddenClass } from '../../base/index.ts'
-import { CorruptBatchError } from '../faults.ts'
+import { CorruptBatchError } from '../encoding-errors.ts'
 import { clampInt64, joinInt64 } from './int64.ts'
 
 /** The calls that pass over a record. */

@@ -1,5 +1,5 @@
 import { asBuffer, assert, byteLengthOf, isUuid, keepHiddenClass, type Uuid, zeroUuid } from '../../base/index.ts'
-import { MessageTooLargeError } from '../faults.ts'
+import { MessageTooLargeError } from '../encoding-errors.ts'
 import { outOfRange } from './fixed-fields.ts'
 import { bytesOfOvergrown } from './long-strings.ts'
 import { maxFrameBytes, maxStringBytes } from './reader.ts'

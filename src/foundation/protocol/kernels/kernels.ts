@@ -49,7 +49,7 @@ export const maxWholeCopyBytes = 1024
 
 /** Null if the module cannot run here. */
 let loaded: Kernels | null | undefined
-let fault: string | undefined
+let problem: string | undefined
 
 /** Compiles the module at the first call. Undefined if it cannot run here. */
 export function kernels(): Kernels | undefined {
@@ -58,8 +58,8 @@ export function kernels(): Kernels | undefined {
 }
 
 /** The reason why the module could not be loaded, if that was tried. */
-export function kernelFault(): string | undefined {
-  return fault
+export function kernelProblem(): string | undefined {
+  return problem
 }
 
 /** Runs `work`, which must be synchronous, with the references. For tests and benchmarks. */
@@ -89,14 +89,14 @@ export function copyInput({ memory, inputAt }: Kernels, bytes: Uint8Array, start
 
 function instantiate(): Kernels | null {
   if (!hasRoomForWasmMemory()) {
-    fault = 'The limit on address space (ulimit -v) leaves too little room'
+    problem = 'The limit on address space (ulimit -v) leaves too little room'
     return null
   }
   let exports: Exports
   try {
     exports = new WebAssembly.Instance(new WebAssembly.Module(Buffer.from(moduleBase64, 'base64'))).exports
   } catch (error) {
-    fault = String(error)
+    problem = String(error)
     return null // --jitless, a processor without SIMD, a limit on address space, or a runtime that compiles no bytes
   }
   const { crc32c, checkBatches, decodeLz4, walkRecords, memory, inputAt, inputBytes, lz4At, resultAt } = exports

@@ -50,7 +50,7 @@ export interface ProtoFile {
 }
 
 export interface ParsedFile extends ProtoFile {
-  /** Faults for which protoc refuses the file, although its data can be read. */
+  /** Problems for which protoc refuses the file, although its data can be read. */
   readonly flaws: string[]
 }
 

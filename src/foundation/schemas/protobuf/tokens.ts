@@ -15,7 +15,7 @@ const escapedCharacters = new Map(Object.entries({ a: '\x07', b: '\b', f: '\f', 
 export class Tokens {
   /** The next token; empty at the end of the text. */
   next = ''
-  /** Faults that the parser has tolerated. */
+  /** Problems that the parser has tolerated. */
   readonly flaws: string[] = []
   readonly #text: string
   readonly #budget: Budget

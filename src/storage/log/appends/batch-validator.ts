@@ -27,7 +27,7 @@ const maxRecordErrors = 100
 /** Smallest batch in any format: offset, size, and the smallest record of format 0. */
 const minBatchBytes = 26
 const zstdSinceProduceVersion = 7
-const refusalOfFault = {
+const refusalOfProblem = {
   'invalid-record': 'invalid-record',
   undecodable: 'corrupt-message',
   'too-large': 'message-too-large',
@@ -98,9 +98,9 @@ function judgeWalk(
   if (walk instanceof Promise) return walk.then((walked) => judgeWalk(walked, batch))
   const { view, config, nowMs, target } = batch
   if (!walk.ok) {
-    const isUnverifiable = walk.fault === 'missing-codec' || walk.fault === 'too-large'
+    const isUnverifiable = walk.problem === 'missing-codec' || walk.problem === 'too-large'
     if (batch.mustOpen || !isUnverifiable || !areHeaderTimesLegal(view, config, nowMs)) {
-      return refused(refusalOfFault[walk.fault], walk.reason)
+      return refused(refusalOfProblem[walk.problem], walk.reason)
     }
     // This runtime cannot decompress the batch, but consumers can. Its records must not pass for old ones.
     if (view.maxTimestamp < view.baseTimestamp) view.stampMaxTimestamp(Math.max(view.baseTimestamp, nowMs))
@@ -115,10 +115,10 @@ function judgeWalk(
   if (walk.sizeBytes > maxUnpackedBytes && !areTimesLegal)
     return refused('invalid-timestamp', timeMessage(walk, config, nowMs))
   if (walk.sizeBytes > maxUnpackedBytes && needsCorrection) {
-    const fault = walk.hasWrongOffsets ? 'wrong offset deltas' : walk.flaw!.text
+    const problem = walk.hasWrongOffsets ? 'wrong offset deltas' : walk.flaw!.text
     return refused(
       'message-too-large',
-      `Record batch has ${fault}. The broker corrects that only up to ${maxUnpackedBytes} decompressed bytes`,
+      `Record batch has ${problem}. The broker corrects that only up to ${maxUnpackedBytes} decompressed bytes`,
     )
   }
   if (!areTimesLegal || (config.cleanupPolicy.compact && walk.firstKeyless >= 0))
@@ -256,14 +256,14 @@ function keyless(view: BatchView, recordBytes: Buffer): Refused {
   const message = 'Compacted topic cannot accept message without key'
   return {
     ...refused('invalid-record', 'One or more records have been rejected'),
-    recordErrors: recordsAtFault(view, recordBytes, message, (record) => record.keyBytes < 0),
+    recordErrors: invalidRecords(view, recordBytes, message, (record) => record.keyBytes < 0),
   }
 }
 
 function illegalTimes(view: BatchView, message: string, config: TopicConfig, nowMs: number): Refused {
   return {
     ...refused('invalid-timestamp', message),
-    recordErrors: recordsAtFault(
+    recordErrors: invalidRecords(
       view,
       view.recordBytes,
       message,
@@ -315,16 +315,16 @@ function timeMessage(
   return `Timestamp is out of range: expected milliseconds since 1970, from ${earliest} to ${latest}`
 }
 
-function recordsAtFault(
+function invalidRecords(
   view: BatchView,
   recordBytes: Buffer,
   message: string,
-  isAtFault: (record: RecordCursor) => boolean,
+  isInvalid: (record: RecordCursor) => boolean,
 ): NonNullable<Refused['recordErrors']> {
   const errors: { batchIndex: number; message: string }[] = []
   let batchIndex = 0
   for (const record = new RecordCursor(view, recordBytes); record.next(false);) {
-    if (isAtFault(record)) errors.push({ batchIndex, message })
+    if (isInvalid(record)) errors.push({ batchIndex, message })
     if (errors.length === maxRecordErrors) break
     batchIndex++
   }

@@ -228,7 +228,7 @@ describe('Raft coordination of one node', () => {
     const world = newWorld()
     const { coordination } = await startNode(world)
     const faults: Error[] = []
-    coordination.onFault((error) => faults.push(error))
+    coordination.onError((error) => faults.push(error))
     world.disk.failNext = true
     const creation = coordination.admin.createTopics([newTopic('orders')], admin)
     await expect(world.simulation.run(creation)).rejects.toBeInstanceOf(CoordinationError)
@@ -241,7 +241,7 @@ describe('Raft coordination of one node', () => {
     const world = newWorld()
     const { coordination } = await startNode(world)
     const faults: Error[] = []
-    coordination.onFault((error) => faults.push(error))
+    coordination.onError((error) => faults.push(error))
     const bug = new Error('a bug')
     coordination.onMetadata(() => {
       throw bug
@@ -330,7 +330,7 @@ describe('Raft coordination of one node', () => {
     const world = newWorld()
     const { coordination, raft } = await startNode(world)
     const faults: Error[] = []
-    coordination.onFault((error) => faults.push(error))
+    coordination.onError((error) => faults.push(error))
     const { image } = coordination
     raft.proposeNow(payload())
     await world.simulation.runUntil(() => faults.length > 0)

@@ -3,7 +3,7 @@ import { sleep } from '../../simulator/node/world.ts'
 
 export type Objects = Map<string, { readonly content: Buffer; readonly modifiedMs: number }>
 
-/** A store in memory, as one process sees it. While `isFaulty`, calls are slow, fail, or take effect and then fail. A share `hangs` of them never ends. */
+/** A store in memory, as one process sees it. While `isProblemy`, calls are slow, fail, or take effect and then fail. A share `hangs` of them never ends. */
 export function faultyStore(objects: Objects, platform: Platform, isFaulty: () => boolean, hangs = 0): ObjectStore {
   const { random, timers, clock } = platform
   const maybeFail = async (): Promise<void> => {

@@ -63,8 +63,8 @@ export class ClusterNemesis {
       server.start()
     }
     await this.untilWhole()
-    if (scenario.ownFaults !== undefined) await this.clients.setup.then(() => this.underLoad(200, 700))
-    const isAlone = (kind: ClusterFault | undefined) => alone.has(kind) || (kind ?? '') in (scenario.ownFaults ?? {})
+    if (scenario.ownProblems !== undefined) await this.clients.setup.then(() => this.underLoad(200, 700))
+    const isAlone = (kind: ClusterFault | undefined) => alone.has(kind) || (kind ?? '') in (scenario.ownProblems ?? {})
     for (let round = 0; round < scenario.rounds; round++) {
       if (history.violation !== undefined) return
       if (scenario.isVolatile) await this.untilWhole(Number.POSITIVE_INFINITY)
@@ -223,7 +223,7 @@ export class ClusterNemesis {
         await this.#wipe(kind, this.world.watch.hasDamage ? this.victim : server)
         break
       default:
-        await scenario.ownFaults![kind]!(this, server)
+        await scenario.ownProblems![kind]!(this, server)
     }
   }
 

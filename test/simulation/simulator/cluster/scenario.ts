@@ -22,7 +22,7 @@ export interface ClusterScenario extends Omit<Scenario, 'faults'> {
   /** Faults that may come, each as often as it stands here. */
   readonly faults: readonly ClusterFault[]
   /** Implements the names in `faults` that the nemesis does not know. */
-  readonly ownFaults?: Readonly<Record<string, OwnFault>>
+  readonly ownProblems?: Readonly<Record<string, OwnFault>>
   /** The first fault of each round. Without it, each round draws one. */
   readonly roundFaults?: readonly ClusterFault[]
   /** Most faults are brief, and transactional clients pause longer. */

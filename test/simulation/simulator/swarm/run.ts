@@ -101,7 +101,7 @@ export async function runSwarm(options: SwarmOptions) {
     forgetsProducers: has('small-heap') || has('hasty-producers'),
     rounds: roundFaults.length,
     roundFaults: roundFaults as ClusterFault[],
-    ownFaults: {
+    ownProblems: {
       ...nodeFaults,
       ...damageFaults,
       ...tiering?.faults,

@@ -32,9 +32,9 @@ export class Tiering {
 
   readonly faults: Readonly<Record<string, OwnFault>> = {
     'store-faulty': passing(() => {
-      this.#bucket.isFaulty = true
+      this.#bucket.isProblemy = true
       return () => {
-        this.#bucket.isFaulty = false
+        this.#bucket.isProblemy = false
       }
     }),
     'store-away': passing((nemesis) => this.#bucket.goDown(nemesis.pick(['fails', 'hangs'] as const))),

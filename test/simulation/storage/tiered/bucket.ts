@@ -32,14 +32,14 @@ export function sliceOf(key: string): SliceName | undefined {
 export class Bucket {
   readonly objects: Objects = new Map()
   /** Calls are slow, fail, hang, or take effect and then fail. */
-  isFaulty = false
+  isProblemy = false
   listener: BucketListener | undefined
   #outage: { readonly kind: 'fails' | 'hangs'; readonly ended: ReturnType<typeof deferred<void>> } | undefined
   /** Uploads that are stuck on their way. They outlive their broker. */
   #held: Objects | undefined
 
   storeOf(brokerId: number, platform: Platform): ObjectStore {
-    const store = faultyStore(this.objects, platform, () => this.isFaulty, hangs)
+    const store = faultyStore(this.objects, platform, () => this.isProblemy, hangs)
     const call = async <T>(work: () => Promise<T>): Promise<T> => {
       const outage = this.#outage
       if (outage === undefined) return await work()

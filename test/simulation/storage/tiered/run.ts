@@ -35,7 +35,7 @@ export async function runTiered(options: TieredOptions) {
     'local.retention.bytes': stage.pick(['1', '2000']),
     'file.delete.delay.ms': stage.pick(['0', '500']),
   })
-  bucket.isFaulty = true
+  bucket.isProblemy = true
   const clients = workload.run()
   for (const name of options.steps ?? drawn) {
     await stage.untilTiered()
@@ -45,7 +45,7 @@ export async function runTiered(options: TieredOptions) {
     await stage.untilWhole()
   }
   await stage.untilTiered()
-  bucket.isFaulty = false
+  bucket.isProblemy = false
   workload.isRunning = false
   await stage.finish('the clients end', clients)
   // Every replica lists again, and no cache has a block.

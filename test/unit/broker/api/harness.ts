@@ -342,7 +342,7 @@ class FakeCoordination implements Coordination {
   start = () => Promise.reject(new Error('Not asked for'))
   stop = () => Promise.resolve()
   onMetadata = () => {}
-  onFault = () => {}
+  onError = () => {}
 }
 
 /** Records what it was asked and gives what the test set. */

@@ -47,7 +47,7 @@ function setUp(options: { minInSyncReplicas?: number; image?: PartitionImage } =
     minInSyncReplicas: () => options.minInSyncReplicas ?? 1,
     mayJoinIsr: () => true,
     onIsrWanted: (_partition, wanted) => isrsWanted.push(wanted),
-    onFault: (error) => void faults.push(error),
+    onError: (error) => void faults.push(error),
   })
   partition.applyImage(options.image ?? image())
   const append = (requiredAcks: 0 | 1 | -1, records = Buffer.from('abc')) =>
@@ -291,7 +291,7 @@ test.each([
     const { platform } = simulation.host('a')
     const log = await simulation.run(openLogs(platform).then((logs) => openLog(logs, { 'compression.type': 'gzip' })))
     const topicPartition = { topic: 'orders', partition: 0 }
-    const ports = { minInSyncReplicas: () => 1, mayJoinIsr: () => true, onIsrWanted() {}, onFault() {} }
+    const ports = { minInSyncReplicas: () => 1, mayJoinIsr: () => true, onIsrWanted() {}, onError() {} }
     const partition = new Partition({ ...topicPartition, ...ports, localId: self, platform, log, wasEmptied: false })
     partition.applyImage(image())
     const request = {

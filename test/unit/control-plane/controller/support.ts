@@ -21,9 +21,9 @@ export const settings: ControllerSettings = {
 export const leaderChanges = new LeaderChangeLog(silentLogger, undefined)
 
 export const anyConfig: ConfigRules = {
-  topicFault: () => undefined,
-  brokerFault: () => undefined,
-  groupFault: () => undefined,
+  topicProblem: () => undefined,
+  brokerProblem: () => undefined,
+  groupProblem: () => undefined,
   listDefault: (_resourceType, key) => (key === 'cleanup.policy' ? ['delete'] : undefined),
 }
 

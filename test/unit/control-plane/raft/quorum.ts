@@ -107,7 +107,7 @@ export class Quorum {
       running.snapshots.push(snapshot)
       running.state = Buffer.from(snapshot.data).toString().split(' ').filter(Boolean)
     })
-    node.onFault((error) => running.faults.push(error))
+    node.onError((error) => running.faults.push(error))
     this.running.set(id, running)
     await node.start()
     return running

@@ -33,7 +33,7 @@ async function created(voters = 3, options: Partial<RaftNodeOptions> = {}, disk 
   node.onLeadership(({ isLeader, term }) => events.push(`${isLeader ? 'leads' : 'resigns'} ${term}`))
   node.onSnapshot(({ index }) => events.push(`snapshot ${index}`))
   node.onFullDisk(() => events.push('full disk'))
-  node.onFault(() => events.push('fault'))
+  node.onError(() => events.push('fault'))
   const post = (message: Message) => receiver.onMessage(message)
   const receive = (from: number, type: Message['type'], fields: object = {}) => {
     post(messageOf(from, type, fields))

@@ -102,8 +102,8 @@ export class ConsumerCoordinator {
       return { ok: false, reason: 'unsupported-version', message: unsupportedMessage }
     const needsId = assignsMemberId && asked.memberId === '' && asked.memberEpoch === joinEpoch
     const request = needsId ? { ...asked, memberId: newMemberId() } : asked
-    const fault = faultOf(request)
-    if (fault !== undefined) return { ok: false, reason: 'invalid-request', message: fault }
+    const problem = problemOf(request)
+    if (problem !== undefined) return { ok: false, reason: 'invalid-request', message: problem }
     const { groupId, memberEpoch, serverAssignor, subscribedTopicRegex: pattern } = request
     if (serverAssignor !== null && !config.assignors.includes(serverAssignor)) {
       const message = `Assignor ${shown(serverAssignor)} is not supported: expected ${config.assignors.join(' or ')}`
@@ -193,7 +193,7 @@ export class ConsumerCoordinator {
 }
 
 /** Kafka's rules for the fields of a heartbeat. */
-function faultOf(request: ConsumerHeartbeatRequest): string | undefined {
+function problemOf(request: ConsumerHeartbeatRequest): string | undefined {
   const {
     groupId,
     memberId,

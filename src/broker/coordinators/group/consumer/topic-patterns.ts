@@ -73,7 +73,7 @@ export class TopicPatterns {
       void this.#use(entry)
     } else if (!this.#attempted.has(pattern)) {
       this.#attempted.add(pattern)
-      void this.prepare(pattern).then((fault) => fault === undefined && this.#attempted.delete(pattern))
+      void this.prepare(pattern).then((problem) => problem === undefined && this.#attempted.delete(pattern))
     }
     return entry?.names
   }

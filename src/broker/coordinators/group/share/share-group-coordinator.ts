@@ -95,7 +95,7 @@ export class ShareGroupCoordinator {
 
   /** Does not wait for missing state. The member is told to come back soon, and gets its partitions then. */
   async heartbeat(request: ShareHeartbeatRequest, connection?: MemberConnection): Promise<ShareHeartbeatResponse> {
-    const message = faultOf(request)
+    const message = problemOf(request)
     if (message !== undefined) return { ok: false, reason: 'invalid-request', message }
     const { groupId } = request
     // The member would get records by the old offsets, and the reset would then discard its progress.
@@ -277,7 +277,7 @@ function isValidGroupId(groupId: string): boolean {
   return groupId.trim() !== '' && isStorable(groupId)
 }
 
-function faultOf({ groupId, memberId, memberEpoch, rackId, subscribedTopicNames }: ShareHeartbeatRequest) {
+function problemOf({ groupId, memberId, memberEpoch, rackId, subscribedTopicNames }: ShareHeartbeatRequest) {
   if (memberId.trim() === '' || memberId.length > maxMemberIdLength) {
     return `The member id must have 1 to ${maxMemberIdLength} characters`
   }

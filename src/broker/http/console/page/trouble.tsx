@@ -8,8 +8,14 @@ import { Table } from './table.tsx'
 const internalTopics = ['__consumer_offsets', '__transaction_state', '__share_group_state']
 
 /** A card for each cause, with what to do. Those that make clients fail come first, and before them the loss of the quorum. */
-export function Trouble({ causes, quorumFault }: { causes: readonly Cause[]; quorumFault: string | null | undefined }) {
-  const rankOf = ({ summary, isCritical }: Cause) => Number(isCritical) + Number(summary === quorumFault)
+export function Trouble({
+  causes,
+  quorumFault: quorumProblem,
+}: {
+  causes: readonly Cause[]
+  quorumFault: string | null | undefined
+}) {
+  const rankOf = ({ summary, isCritical }: Cause) => Number(isCritical) + Number(summary === quorumProblem)
   return (
     <>
       {sortedBy(causes, rankOf, true).map(({ summary, isCritical, advice, topics }) => (

@@ -27,7 +27,7 @@ export function checkNewAcl(
   const user = principal.replace(/^User:/, '')
   if (user === principal) refuse('user', principal, 'User:NAME, or User:*')
   if (user === '' || hasStrayBlank(user)) refuse('user', user, "a name without blanks around it, or '*'")
-  const expected = userFault(user, users)
+  const expected = userProblem(user, users)
   if (expected !== undefined) refuse('user', user, expected)
   if (acl.permission === 'deny' && superUsers.includes(principal)) {
     refuse('user', user, 'a user who is not in super.users. No ACL applies to a super user, so this would block nobody')
@@ -50,7 +50,7 @@ export function checkNewAcl(
 }
 
 /** Brokers take a list, a pattern or a group for the name of one user. Returns what was expected in its place. */
-function userFault(user: string, users: ReadonlySet<string> | undefined): string | undefined {
+function userProblem(user: string, users: ReadonlySet<string> | undefined): string | undefined {
   // The name in a certificate has commas and stars of its own: `CN=*.shop,O=Tea\, Inc.`
   const isDistinguished = /^[\w.]+=/.test(user)
   if (/^group:/i.test(user)) return 'a user. Brokers know no groups of users, so it would apply to nobody'

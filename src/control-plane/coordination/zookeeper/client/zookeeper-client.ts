@@ -44,7 +44,7 @@ export interface ZooKeeperSessionOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Tries the servers until one grants a session. If aborted, rejects with a `ZooKeeperError` that names each server's fault. */
+/** Tries the servers until one grants a session. If aborted, rejects with a `ZooKeeperError` that names each server's error. */
 export async function openZooKeeperSession(options: ZooKeeperSessionOptions): Promise<ZooKeeperSession> {
   const client = new ZooKeeperClient(options)
   await client.open()
@@ -90,8 +90,8 @@ class ZooKeeperClient implements ZooKeeperSession {
   readonly #inFlight = new Deque<Request>()
   /** Send times of unanswered pings. */
   readonly #pings = new Deque<number>()
-  /** The last fault of each server since the session was last connected. */
-  readonly #faults = new Map<string, string>()
+  /** The last error of each server since the session was last connected. */
+  readonly #problems = new Map<string, string>()
   #session: Handshake
   #state: SessionState = 'disconnected'
   #connection: ServerConnection | undefined
@@ -133,9 +133,9 @@ class ZooKeeperClient implements ZooKeeperSession {
     const { signal = new AbortController().signal } = this.#options
     if (!signal.aborted) this.#running = this.#run()
     await unlessAborted(this.#opened.promise, signal).catch(async () => {
-      const faults = [...this.#faults.values()].join('; ') || 'no server has responded'
+      const problems = [...this.#problems.values()].join('; ') || 'no server has responded'
       await this.close()
-      throw new ZooKeeperError('connection-loss', `Cannot open a ZooKeeper session: ${faults}`)
+      throw new ZooKeeperError('connection-loss', `Cannot open a ZooKeeper session: ${problems}`)
     })
   }
 
@@ -279,7 +279,7 @@ class ZooKeeperClient implements ZooKeeperSession {
       } catch (error) {
         if (!(error instanceof ZooKeeperError || error instanceof NetworkError)) throw error
         if (this.#state === 'connected') failureCount = 0
-        this.#onFault(server, error.message)
+        this.#onError(server, error.message)
       }
       this.#connection?.close()
       if (this.#hasEnded()) return
@@ -325,7 +325,7 @@ class ZooKeeperClient implements ZooKeeperSession {
     this.#state = 'connected'
     this.#leaseEndMs = sentMs + granted.timeoutMs
     this.#lastHeardMs = this.#nowMs()
-    this.#faults.clear()
+    this.#problems.clear()
     // The server fires each watch whose znode changed after `#lastZxid`.
     for (const batch of this.#watches.batches()) {
       const request = new JuteWriter().int(Xid.setWatches).int(OpCode.setWatches).long(this.#lastZxid)
@@ -411,11 +411,11 @@ class ZooKeeperClient implements ZooKeeperSession {
     return this.#lastHeardMs + (2 * this.timeoutMs) / 3
   }
 
-  #onFault(server: ZooKeeperServer, reason: string): void {
+  #onError(server: ZooKeeperServer, reason: string): void {
     if (this.#hasEnded()) return
-    const level = this.#faults.has(addressText(server)) ? 'debug' : 'warn'
+    const level = this.#problems.has(addressText(server)) ? 'debug' : 'warn'
     this.#options.logger[level]({ reason }, 'zookeeper server unavailable')
-    this.#faults.set(addressText(server), reason)
+    this.#problems.set(addressText(server), reason)
     if (this.#state === 'connected') this.#becomeDisconnected(reason)
   }
 

@@ -7,7 +7,7 @@ import { messageOf } from '../../../base/index.ts'
  * holds the private key too. Only a handshake applies all rules for a chain, such as name constraints, so one runs in memory.
  * The host name is not compared.
  */
-export async function handshakeFault(keyAndChain: string, trusted: string): Promise<string | undefined> {
+export async function handshakeProblem(keyAndChain: string, trusted: string): Promise<string | undefined> {
   const [serverSide, socket] = duplexPair()
   try {
     const secureContext = createSecureContext({ key: keyAndChain, cert: keyAndChain })

@@ -20,7 +20,7 @@ export async function selfSignedCertificate(hosts: readonly string[]): Promise<S
   return (await import('../certificates/self-signed.ts')).issueSelfSigned(hosts)
 }
 
-/** `handshakeFault`, imported on first use. */
-export async function certificateFault(keyAndChain: string, trusted: string): Promise<string | undefined> {
-  return await (await import('../certificates/certificate-check.ts')).handshakeFault(keyAndChain, trusted)
+/** `handshakeProblem`, imported on first use. */
+export async function certificateProblem(keyAndChain: string, trusted: string): Promise<string | undefined> {
+  return await (await import('../certificates/certificate-check.ts')).handshakeProblem(keyAndChain, trusted)
 }

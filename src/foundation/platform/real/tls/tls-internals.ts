@@ -41,7 +41,7 @@ export function suspendAtHello(socket: TLSSocket, onHello: (resume: () => void) 
 }
 
 /**
- * Finishes an accepted handshake as `tls.Server` does: later TLS faults become 'error' events, and HTTP/2 may begin.
+ * Finishes an accepted handshake as `tls.Server` does: later TLS errors become 'error' events, and HTTP/2 may begin.
  * Without it a broken connection delivers nothing more, and is closed when idle.
  */
 export function markEstablished(socket: TLSSocket): void {

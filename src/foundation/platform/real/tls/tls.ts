@@ -2,7 +2,7 @@ import { constants } from 'node:crypto'
 import { createSecureContext, getCACertificates, type SecureContextOptions } from 'node:tls'
 import type { Files } from '../../ports.ts'
 import { subjectOf, type TlsConfig, type TlsIdentity, withoutExpiredEnd } from '../../tls.ts'
-import { readKeyStore, readTrustStore, type Store, storeFault } from '../certificates/tls-stores.ts'
+import { readKeyStore, readTrustStore, type Store, storeError } from '../certificates/tls-stores.ts'
 
 /** Extended key usages (RFC 5280, 4.2.1.12), by their names in openssl. */
 const purposes = {
@@ -63,7 +63,7 @@ export async function readTls(
   } catch (error) {
     if (own === undefined) throw error
     checkKeySizes(own)
-    throw storeFault(own.origin, 'OpenSSL rejects it', error)
+    throw storeError(own.origin, 'OpenSSL rejects it', error)
   }
 }
 
@@ -73,7 +73,7 @@ function checkKeySizes({ certificates, origin }: Store): void {
     const bits = certificate.publicKey.asymmetricKeyDetails?.modulusLength
     if (bits === undefined || bits >= 2048) continue
     const problem = `its certificate ${subjectOf(certificate)} has an RSA key of ${bits} bits`
-    throw storeFault(origin, `${problem}; expected 2048 bits or more`)
+    throw storeError(origin, `${problem}; expected 2048 bits or more`)
   }
 }
 
@@ -86,7 +86,7 @@ function systemAuthorities(): string[] {
 function checkTrusted({ certificates, origin }: Store, nowMs: number): void {
   if (certificates.some(({ validToDate }) => validToDate.getTime() > nowMs)) return
   const subjects = certificates.map(subjectOf).join(', ')
-  throw storeFault(origin, `all its certificates have expired: ${subjects}; expected valid ones`)
+  throw storeError(origin, `all its certificates have expired: ${subjects}; expected valid ones`)
 }
 
 function checkDates({ certificates, origin }: Store, nowMs: number): void {
@@ -94,11 +94,11 @@ function checkDates({ certificates, origin }: Store, nowMs: number): void {
     const { validFromDate, validToDate } = certificate
     if (validToDate.getTime() <= nowMs) {
       const what = `its certificate ${subjectOf(certificate)} has expired, on ${validToDate.toISOString()}`
-      throw storeFault(origin, `${what}; expected one that is valid`)
+      throw storeError(origin, `${what}; expected one that is valid`)
     }
     if (validFromDate.getTime() > nowMs) {
       const what = `its certificate ${subjectOf(certificate)} is not valid before ${validFromDate.toISOString()}`
-      throw storeFault(origin, `${what}; expected one that is valid now, or is the clock of this machine wrong?`)
+      throw storeError(origin, `${what}; expected one that is valid now, or is the clock of this machine wrong?`)
     }
   }
 }
@@ -108,5 +108,5 @@ function checkPurpose({ certificates, origin }: Store, purpose: keyof typeof pur
   const named = leaf.keyUsage ?? [] // Node's name for the extended one
   if (named.length === 0 || named.includes(anyPurpose) || named.includes(purposes[purpose])) return
   const what = `its certificate ${subjectOf(leaf)} is not for ${purpose}`
-  throw storeFault(origin, `${what}; expected one with extendedKeyUsage=serverAuth,clientAuth, or without it`)
+  throw storeError(origin, `${what}; expected one with extendedKeyUsage=serverAuth,clientAuth, or without it`)
 }

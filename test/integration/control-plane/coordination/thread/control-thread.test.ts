@@ -184,7 +184,7 @@ describe('what comes from a thread', () => {
       onChange: () => {
         changes++
       },
-      onFault: (error) => faults.push(error),
+      onError: (error) => faults.push(error),
     })
     threads.tell('state', { leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
     expect(quorum.state).toEqual({ leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
@@ -204,7 +204,7 @@ describe('what comes from a thread', () => {
     threads.say([['result', 1, undefined]])
     const faults: Error[] = []
     const quorum = await opening
-    quorum.listen({ onStep: () => undefined, onChange: () => undefined, onFault: (error) => faults.push(error) })
+    quorum.listen({ onStep: () => undefined, onChange: () => undefined, onError: (error) => faults.push(error) })
     const data = Uint8Array.of(250, 1, 2)
     threads.tell('committed', { firstIndex: 1, terms: Float64Array.of(1), lengths: Int32Array.of(3), data })
     expect(faults).toHaveLength(1)

@@ -41,7 +41,7 @@ export class LeaderJudge {
     warn: (fields, message) => this.#onLine(fields, message),
   }
 
-  onFault(fault: JudgedFault, nodeIds: readonly number[]): void {
+  onError(fault: JudgedFault, nodeIds: readonly number[]): void {
     for (const id of nodeIds) this.#faults.set(id, fault)
   }
 

@@ -4,7 +4,7 @@
  */
 
 import { rejoinQuorum, rescueQuorum } from '../../../../../src/broker/node/rescue/index.ts'
-import { Cluster, electLeaders, isConnectionFault } from '../../../../../src/client/engine/index.ts'
+import { Cluster, electLeaders, isConnectionError } from '../../../../../src/client/engine/index.ts'
 import { RookeryError, UsageError } from '../../../../../src/foundation/base/index.ts'
 import { metadataLogDirectory } from '../../../../../src/foundation/config/index.ts'
 import { logsAtBrokers, planDiscard, planRefill, refill } from '../../../../../src/operations/refill/index.ts'
@@ -236,7 +236,7 @@ class Rescuer {
       await command(target).finally(() => target.close())
       this.#nemesis.tell(name)
     } catch (error) {
-      if (!(error instanceof RookeryError) && !isConnectionFault(error)) throw error
+      if (!(error instanceof RookeryError) && !isConnectionError(error)) throw error
       this.#nemesis.tell(`${name} fails: ${(error as Error).message}`)
     }
     await this.#nemesis.pass(10, 300)

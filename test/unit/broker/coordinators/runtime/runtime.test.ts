@@ -583,14 +583,14 @@ describe('CoordinatorRuntime.becomeLeader()', () => {
 
   test('tries a load that failed again, later each time, and says so', async () => {
     store.preload(buildBatch({ records: [{ timestamp: 1, key: Buffer.from('a'), value: Buffer.from('1') }] }))
-    store.readFault = new Error('EIO')
+    store.readProblem = new Error('EIO')
     await lead(1)
     await time.advance(500 + 1000)
     expect(logger.lines).toEqual(Array.from({ length: 3 }, () => 'error coordinator load failed'))
     const early = get('a')
     await time.settle()
     expect(early.result).toEqual({ ok: false, reason: 'coordinator-load-in-progress' })
-    store.readFault = undefined
+    store.readProblem = undefined
     await time.advance(2000)
     const read = get('a')
     await time.settle()

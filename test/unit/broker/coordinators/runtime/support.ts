@@ -90,7 +90,7 @@ export class MemoryStore implements PartitionStore {
   /** Reads give many batches in one buffer. */
   readsWholeChunks: boolean = true
   /** Reads reject with this. */
-  readFault: Error | undefined
+  readProblem: Error | undefined
   /** Leader epochs by partition; a partition that isn't here is not led. */
   readonly epochs = new Map<number, LeaderEpoch>()
   readonly #logs = new Map<number, Stored[]>()
@@ -161,7 +161,7 @@ export class MemoryStore implements PartitionStore {
   }
 
   async read({ partition }: TopicPartition, leaderEpoch: LeaderEpoch, fromOffset: Offset, maxBytes: number) {
-    if (this.readFault !== undefined) throw this.readFault
+    if (this.readProblem !== undefined) throw this.readProblem
     if (this.epochs.get(partition) !== leaderEpoch) return 'not-leader' as const
     const highWatermark = this.#highWatermarks.get(partition) ?? 0
     const read: Buffer[] = []

@@ -52,7 +52,7 @@ async function setUp(
       minInSyncReplicas: () => 1,
       mayJoinIsr: () => true,
       onIsrWanted: () => undefined,
-      onFault: () => undefined,
+      onError: () => undefined,
     })
     partition.applyImage({
       partition: index,

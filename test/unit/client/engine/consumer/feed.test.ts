@@ -59,7 +59,7 @@ test('the records before a damaged batch are read, and none after it', () => {
   const damaged = batchOf(1, 'b')
   damaged[damaged.length - 2]! ^= 1
   feed.append(Buffer.concat([batchOf(0, 'a'), damaged, batchOf(2, 'c')]), null)
-  expect([readAll(feed), feed.isExhausted, feed.fault?.message]).toEqual(['a', true, 'A batch of t-3 is damaged (crc)'])
+  expect([readAll(feed), feed.isExhausted, feed.error?.message]).toEqual(['a', true, 'A batch of t-3 is damaged (crc)'])
 })
 
 test('a full feed tells when it has room again', () => {

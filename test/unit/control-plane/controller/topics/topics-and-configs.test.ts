@@ -99,7 +99,7 @@ describe('alterConfigs()', () => {
       ['y', '2'],
     ])
     const good = request('topic', 'other', [['y', '2']])
-    const { records, response } = alter([bad, good], { configRules: { ...anyConfig, topicFault } })
+    const { records, response } = alter([bad, good], { configRules: { ...anyConfig, topicProblem: topicFault } })
     expect(response).toMatchObject([{ ok: false, reason: 'invalid-config', message: 'Not both' }, { ok: true }])
     expect(records).toMatchObject([{ resourceName: 'other', key: 'y' }])
   })
@@ -145,7 +145,7 @@ describe('alterConfigs()', () => {
 
   test('what a topic may not have is said before that there is no such topic; a broker is told of an invalid request', () => {
     const fault = () => ({ message: 'Bad' })
-    const rules = { ...anyConfig, topicFault: fault, brokerFault: fault }
+    const rules = { ...anyConfig, topicProblem: fault, brokerProblem: fault }
     const bad = [request('topic', 'missing', [['x', '1']]), request('broker', '', [['x', '1']])]
     expect(alter(bad, { configRules: rules }).response).toEqual([
       { ok: false, reason: 'invalid-config', message: 'Bad' },

@@ -53,7 +53,7 @@ function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }, h
       return {}
     },
     hungThreads,
-    onFault: (error) => faults.push(error),
+    onError: (error) => faults.push(error),
   })
   return { simulation, lifecycle, asked, faults, heartbeats, directories, registrations, delays }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { reportOf } from '../../../../../src/cli/terminal/fault-report.ts'
+import { reportOf } from '../../../../../src/cli/terminal/error-report.ts'
 import { CoordinationError } from '../../../../../src/control-plane/coordination/index.ts'
 import {
   receivedError,

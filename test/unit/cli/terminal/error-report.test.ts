@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../../../src/cli/exit.ts'
-import { reportOf } from '../../../../src/cli/terminal/fault-report.ts'
+import { reportOf } from '../../../../src/cli/terminal/error-report.ts'
 import { ClusterUnreachableError } from '../../../../src/client/engine/errors.ts'
 import { ConfigError } from '../../../../src/foundation/config/index.ts'
 import { DirectoryLockedError, FileError, NetworkError } from '../../../../src/foundation/platform/index.ts'

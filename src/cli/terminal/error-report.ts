@@ -1,11 +1,11 @@
-import { advisedFaultText, ClusterUnreachableError } from '../../client/engine/index.ts'
+import { advisedErrorText, ClusterUnreachableError } from '../../client/engine/index.ts'
 import { RookeryError } from '../../foundation/base/index.ts'
 import { ConfigError } from '../../foundation/config/index.ts'
 import { KafkaClientError } from '../../foundation/network/index.ts'
 import { DirectoryLockedError, FileError, NetworkError } from '../../foundation/platform/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 
-export interface FaultReport {
+export interface ErrorReport {
   readonly exitCode: number
   /** For a person, without a line feed at its end. */
   readonly text: string
@@ -13,19 +13,19 @@ export interface FaultReport {
 
 export const connectionFlags = { address: '--bootstrap-server (-b)', security: '--command-config' }
 
-/** Reports an expected fault as a sentence, and a bug with its stack. */
-export function reportOf(error: unknown): FaultReport {
+/** Reports an expected error as a sentence, and a bug with its stack. */
+export function reportOf(error: unknown): ErrorReport {
   if (error instanceof ConfigError || error instanceof UsageError) {
     return { exitCode: exitCodes.usage, text: error.message }
   }
-  return { exitCode: exitCodes.fault, text: sentenceOf(error) }
+  return { exitCode: exitCodes.error, text: sentenceOf(error) }
 }
 
 function sentenceOf(error: unknown): string {
   if (error instanceof NetworkError && error.operation === 'listen') return listenSentence(error)
-  const hasTriedAddresses = error instanceof ClusterUnreachableError && error.faults.length > 0
+  const hasTriedAddresses = error instanceof ClusterUnreachableError && error.errors.length > 0
   if (error instanceof NetworkError || error instanceof KafkaClientError || hasTriedAddresses) {
-    return advisedFaultText(error, connectionFlags)
+    return advisedErrorText(error, connectionFlags)
   }
   if (error instanceof FileError) return fileSentence(error)
   if (error instanceof DirectoryLockedError) return error.message
@@ -53,7 +53,7 @@ function fileSentence(error: FileError): string {
   return adviceFor(error) ?? error.message
 }
 
-/** The message for a fault caused by a file. It gives the remedy rather than the failed operation. */
+/** The message for an error caused by a file. It gives the remedy rather than the failed operation. */
 function fileSentenceWithin(error: RookeryError): string | undefined {
   let cause: unknown = error
   for (let depth = 0; depth < 5 && cause instanceof Error && !(cause instanceof FileError); depth++) cause = cause.cause

@@ -45,7 +45,7 @@ const loginAdvice: Readonly<Record<LoginError['reason'], string>> = {
 }
 
 /** Explains a failure to connect, log in or get the API versions. Undefined if security is not the cause. */
-export async function explainConnectFault(
+export async function explainConnectError(
   error: unknown,
   options: KafkaClientOptions,
 ): Promise<SecurityError | undefined> {
@@ -79,12 +79,15 @@ export async function explainConnectFault(
 }
 
 async function explainHandshake({ systemCode: code, address, cause }: NetworkError, options: KafkaClientOptions) {
-  const ofCertificate = (fault: string, advice: string) =>
-    new SecurityError('certificate', `The certificate of ${address} ${fault}`, advice)
+  const ofCertificate = (problem: string, advice: string) =>
+    new SecurityError('certificate', `The certificate of ${address} ${problem}`, advice)
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     const names = /.*(?:altnames|cert's list): (.+)/.exec(messageOf(cause))?.[1]
-    const fault = `does not name ${options.security?.tls?.().serverName ?? options.host}${names === undefined ? '' : `, only ${names}`}`
-    return ofCertificate(fault, 'Connect with a name that is in the certificate, or issue a certificate for this name')
+    const problem = `does not name ${options.security?.tls?.().serverName ?? options.host}${names === undefined ? '' : `, only ${names}`}`
+    return ofCertificate(
+      problem,
+      'Connect with a name that is in the certificate, or issue a certificate for this name',
+    )
   }
   if (code === 'CERT_HAS_EXPIRED') return ofCertificate('has expired', 'Replace it on the broker')
   if (code === 'CERT_NOT_YET_VALID') return ofCertificate('is not valid yet', "Check this machine's clock")
