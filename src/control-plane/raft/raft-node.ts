@@ -100,7 +100,7 @@ export class RaftNode {
   #isRunning: boolean = false
   /** The present run of the loop, or the last one. */
   #loop: Promise<void> | undefined
-  #lifecycle: 'new' | 'running' | 'stopped' | 'problemed' = 'new'
+  #lifecycle: 'new' | 'running' | 'stopped' | 'faulted' = 'new'
   #stopped: Promise<void> | undefined
   #appliedIndex: LogIndex
   /** The term in which listeners believe that this node leads. */
@@ -312,7 +312,7 @@ export class RaftNode {
   }
 
   async #stop(): Promise<void> {
-    if (this.#lifecycle !== 'problemed') this.#end('stopped')
+    if (this.#lifecycle !== 'faulted') this.#end('stopped')
     this.#storage.stopWaiting()
     await this.#loop
     await this.#storage.close()
@@ -650,11 +650,11 @@ export class RaftNode {
   #fail(error: unknown): void {
     if (this.#lifecycle !== 'running') return
     this.#logger.error({ error }, 'raft node stopped by an error')
-    this.#end('problemed')
+    this.#end('faulted')
     this.#tell(this.#errorListeners, error)
   }
 
-  #end(lifecycle: 'stopped' | 'problemed'): void {
+  #end(lifecycle: 'stopped' | 'faulted'): void {
     this.#lifecycle = lifecycle
     this.#ticker.stop()
     this.#sayFarewell()
