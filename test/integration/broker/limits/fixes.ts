@@ -38,7 +38,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     failure: outOfHeap,
   },
   'heap-of-responses': {
-    edits: [{ file: 'src/broker/api/limits/in-turns.ts', text: 'heap.add(answerBytesOf(answers))', without: '' }],
+    edits: [{ file: 'src/broker/api/limits/in-turns.ts', text: 'heap.add(responseBytesOf(results))', without: '' }],
     inputs: ['DescribeConfigs resources: distinct ones with resourceType 32'],
     failure: outOfHeap,
   },
@@ -117,8 +117,8 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
       { file: 'src/broker/http/health.ts', text: "check === 'rolling'", without: 'false' },
       {
         file: 'src/broker/http/http-listener.ts',
-        text: 'maxUnansweredRequests = 32',
-        without: 'maxUnansweredRequests = 1e9',
+        text: 'maxPendingRequests = 32',
+        without: 'maxPendingRequests = 1e9',
       },
     ],
     inputs: ['health /readyz?rolling: 1,000 requests in a cluster'],

@@ -35,7 +35,7 @@ export const directoryFixes: Readonly<Record<string, SwarmFix>> = {
   'slow-voter': {
     edits: [
       { file: 'src/control-plane/raft/core/raft.ts', text: 'this.#lateVotes = new Map(this.#votes)', without: '' },
-      { file: 'src/control-plane/raft/core/raft.ts', text: 'this.#unansweredCampaigns++', without: ';' },
+      { file: 'src/control-plane/raft/core/raft.ts', text: 'this.#campaignsWithoutResponse++', without: ';' },
       { file: 'src/control-plane/raft/slow-write.ts', text: 'const isVote = messages', without: 'const isVote = []' },
       { file: 'src/control-plane/raft/slow-write.ts', text: 'isOverdue && core.hasVote', without: 'false' },
     ],
