@@ -66,7 +66,7 @@ function licenseComment(title: string, name: string): string {
 
 /** The console's page, with Preact and jsdiff inside. */
 export const consolePage = {
-  input: 'src/broker/http/console/page/main.tsx',
+  input: 'src/http/console/page/main.tsx',
   platform: 'browser',
   // The image is built without the root's tsconfig.json.
   tsconfig: false,
@@ -81,7 +81,7 @@ export const consolePage = {
       name: 'static-files',
       generateBundle() {
         for (const fileName of ['index.html', 'style.css', 'icon.svg']) {
-          this.emitFile({ type: 'asset', fileName, source: readFileSync(`src/broker/http/console/page/${fileName}`) })
+          this.emitFile({ type: 'asset', fileName, source: readFileSync(`src/http/console/page/${fileName}`) })
         }
       },
     },

@@ -9,7 +9,6 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { benchFiles, benchParts } from '../bench/manual.ts'
 import { servedApis } from '../src/broker/api/index.ts'
-import { metricSections } from '../src/broker/http/metrics/index.ts'
 import { createProgram } from '../src/cli/program.ts'
 import {
   type AnyKey,
@@ -19,6 +18,7 @@ import {
   saslKeys,
   topicKeys,
 } from '../src/foundation/config/index.ts'
+import { metricSections } from '../src/http/metrics/index.ts'
 import { surfaceLists } from './surface/lists.ts'
 
 /** Whole files, by their path from the root. */

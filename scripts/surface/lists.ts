@@ -1,15 +1,15 @@
 /** The report of the public surface apart from types. Each item has one line, so a diff shows exactly what has changed. */
 import type { Command, Option } from 'commander'
-import { changes, questions } from '../../src/broker/http/console/api/calls.ts'
-import { healthRoutes } from '../../src/broker/http/health.ts'
-import { metricsPath } from '../../src/broker/http/http-listener.ts'
-import { metricSections } from '../../src/broker/http/metrics/index.ts'
-import { sessionRoutes } from '../../src/broker/http/session-routes.ts'
 import type { NodeView } from '../../src/broker/node/index.ts'
 import { paths as registryPaths } from '../../src/broker/schema-registry/routes.ts'
 import { exitCodes } from '../../src/cli/exit.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { type AnyKey, brokerKeys, groupKeys, saslKeys, topicKeys } from '../../src/foundation/config/index.ts'
+import { changes, questions } from '../../src/http/console/api/calls.ts'
+import { healthRoutes } from '../../src/http/health.ts'
+import { metricsPath } from '../../src/http/http-listener.ts'
+import { metricSections } from '../../src/http/metrics/index.ts'
+import { sessionRoutes } from '../../src/http/session-routes.ts'
 
 /** Whole files, by their path from the root. */
 export function surfaceLists(): Record<string, string> {

@@ -1,8 +1,8 @@
-import type { HttpListener } from '../broker/http/index.ts'
 import type { NodeView } from '../broker/node/index.ts'
 import { ConfigError } from '../foundation/config/index.ts'
 import type { Platform } from '../foundation/platform/index.ts'
 import type { Logger } from '../foundation/telemetry/index.ts'
+import type { HttpListener } from '../http/index.ts'
 
 /** A console whose code is loaded, and whose port is bound, at the first `open`. */
 export function consoleOnDemand(node: NodeView, { random }: Platform, logger: Logger) {
@@ -16,7 +16,7 @@ export function consoleOnDemand(node: NodeView, { random }: Platform, logger: Lo
       const needsSecret = !httpPassword && (node.restrictsClients || host !== 'localhost')
       const secret = needsSecret ? random.bytes(16).toString('hex') : undefined
       const port = Math.max(httpPort ?? 0, 0)
-      listener ??= import('../broker/http/index.ts').then(({ openConsole }) =>
+      listener ??= import('../http/index.ts').then(({ openConsole }) =>
         openConsole({ node, host, port, logger, secret }),
       )
       return (await listener).consoleUrl

@@ -23,13 +23,13 @@ const constants: Readonly<Record<string, string>> = {
   'A pattern of ListTransactions': 'broker/api/handlers/list-transactions.ts maxPatternSize',
   'A decompressed batch, if': 'foundation/protocol/compression/unpack-limits.ts maxUnpackedBytes',
   'A decompressed batch in the commands': 'foundation/protocol/compression/unpack-limits.ts maxConsumedBatchBytes',
-  'A decompressed batch in the console': 'broker/http/console/api/gentle-reader.ts maxUnpackedBytes',
-  'Headers of a record that the console': 'broker/http/console/api/preview.ts maxShownHeaders',
+  'A decompressed batch in the console': 'http/console/api/gentle-reader.ts maxUnpackedBytes',
+  'Headers of a record that the console': 'http/console/api/preview.ts maxShownHeaders',
   'Headers of a record that a command': 'client/engine/record-json.ts maxPrintedHeaders',
-  'The body of a request to the console': 'broker/http/console/console-routes.ts maxBodyBytes',
+  'The body of a request to the console': 'http/console/console-routes.ts maxBodyBytes',
   'The body of a request to the registry': 'broker/schema-registry/server.ts maxBodyBytes',
   'JSON values': 'foundation/base/json-limits.ts maxJsonValues',
-  'Calls that the console': 'broker/http/console/console-routes.ts maxRunningCalls',
+  'Calls that the console': 'http/console/console-routes.ts maxRunningCalls',
   "Connections to the controller's": 'control-plane/rpc/connections.ts maxPendingConnections',
 }
 

@@ -1,7 +1,7 @@
-import type { HttpListener } from '../../broker/http/index.ts'
 import type { NodeView } from '../../broker/node/index.ts'
 import { RookeryError } from '../../foundation/base/index.ts'
 import type { Logger } from '../../foundation/telemetry/index.ts'
+import type { HttpListener } from '../../http/index.ts'
 
 /** Tried in order if `http.port` is not set. They avoid 9644, which a node that starts later may ask for. */
 export const defaultPorts = [9640, 9641, 9642, 0]
@@ -11,7 +11,7 @@ export async function openHttpListener(node: NodeView, logger: Logger): Promise<
   const { values, entries, listeners, controllerListeners, quorumVoters } = node.config
   const { httpHost: host, httpPort } = values
   if (httpPort === -1) return undefined
-  const { openConsole } = await import('../../broker/http/index.ts')
+  const { openConsole } = await import('../../http/index.ts')
   const kafkaPorts = [...listeners, ...controllerListeners, ...quorumVoters].map(({ port }) => port)
   const ports = httpPort === null ? defaultPorts.filter((port) => port === 0 || !kafkaPorts.includes(port)) : [httpPort]
   for (const port of ports) {

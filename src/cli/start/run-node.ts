@@ -1,4 +1,3 @@
-import type { HttpListener } from '../../broker/http/index.ts'
 import {
   type NodeOptions,
   type NodeView,
@@ -8,6 +7,7 @@ import {
 } from '../../broker/node/index.ts'
 import { CoordinationError } from '../../control-plane/coordination/index.ts'
 import { createRealPlatform, createRealThreads, type Platform } from '../../foundation/platform/index.ts'
+import type { HttpListener } from '../../http/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../exit.ts'
 import { tuneCollector } from '../process/collector.ts'
 import { note } from '../terminal/output.ts'

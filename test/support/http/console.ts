@@ -1,7 +1,7 @@
-import type { Responses } from '../../../src/broker/http/console/api/calls.ts'
 import { applyReset, Cluster, recordContentOf, TopicWriter } from '../../../src/client/engine/index.ts'
 import { createRealPlatform } from '../../../src/foundation/platform/index.ts'
 import type { Codec } from '../../../src/foundation/protocol/index.ts'
+import type { Responses } from '../../../src/http/console/api/calls.ts'
 
 /** Calls a console as its page does. A refusal throws its status and text. */
 export async function callConsole<Name extends keyof Responses>(

@@ -9,7 +9,7 @@ const patterns = {
   floods: /\/floods\.|\/limits\//,
   cluster: /^test\/integration\/(?:cluster|storage|broker\/node|control-plane\/(?:coordination|raft))\//,
   operations: /^test\/integration\/(?:cli|operations)\//,
-  package: /^test\/(?:docs|package|platforms|integration\/broker\/http\/console)\//,
+  package: /^test\/(?:docs|package|platforms|integration\/http\/console)\//,
   clients: /^test\/(?:apps|interop|oracle|prometheus)\//,
   system: /^test\/(?:jepsen|soak|system)\//,
   rest: /./,

@@ -16,6 +16,7 @@ const partRows: Rows = [
   ['vitest.ts'],
   ['index.ts', 'client.ts', 'queue.ts'],
   ['cli', 'embedding'],
+  ['http'],
   ['broker'],
   ['operations'],
   ['client', 'control-plane'],
@@ -26,7 +27,7 @@ const partRows: Rows = [
 /** The folders inside a part. A part that is not listed counts as one folder. */
 const folderRows: Readonly<Record<string, Rows>> = {
   broker: [
-    ['http', 'schema-registry'],
+    ['schema-registry'],
     ['node'],
     ['api', 'schedule'],
     ['coordinators/group', 'coordinators/share', 'coordinators/transaction'],
@@ -52,7 +53,7 @@ const effectsAllowed = [
   'src/foundation/platform/',
   'src/control-plane/rpc/',
   'src/cli/',
-  'src/broker/http/',
+  'src/http/',
   'src/broker/schema-registry/',
 ]
 
@@ -336,7 +337,7 @@ export function deadFiles(files: readonly SourceFile[]): Findings {
       'src/vitest.ts',
       'src/cli/main.ts',
       'src/cli/deploy/agent/main.ts',
-      'src/broker/http/console/page/main.tsx',
+      'src/http/console/page/main.tsx',
     ].includes(path) || !path.startsWith('src/')
   const reached = new Set<string>()
   const pending = files.filter(isRoot)

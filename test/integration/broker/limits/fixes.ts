@@ -114,9 +114,9 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
   },
   'shared-rolling-check': {
     edits: [
-      { file: 'src/broker/http/health.ts', text: "check === 'rolling'", without: 'false' },
+      { file: 'src/http/health.ts', text: "check === 'rolling'", without: 'false' },
       {
-        file: 'src/broker/http/http-listener.ts',
+        file: 'src/http/http-listener.ts',
         text: 'maxPendingRequests = 32',
         without: 'maxPendingRequests = 1e9',
       },

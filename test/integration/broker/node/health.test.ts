@@ -4,7 +4,6 @@ import { rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { openConsole } from '../../../../src/broker/http/index.ts'
 import {
   type NodeOptions,
   type NodeView,
@@ -14,6 +13,7 @@ import {
 import { parseConfig } from '../../../../src/foundation/config/index.ts'
 import { createRealPlatform } from '../../../../src/foundation/platform/index.ts'
 import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
+import { openConsole } from '../../../../src/http/index.ts'
 import { until } from '../../../support/condition.ts'
 import { startNode } from '../../../support/in-process/start-node.ts'
 import { inlineDataThreads } from '../../../support/in-process/threaded-node.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { changes, questions } from '../../../../src/broker/http/console/api/calls.ts'
-import { healthRoutes } from '../../../../src/broker/http/health.ts'
 import { paths } from '../../../../src/broker/schema-registry/routes.ts'
+import { changes, questions } from '../../../../src/http/console/api/calls.ts'
+import { healthRoutes } from '../../../../src/http/health.ts'
 import { avroRecord, RegistryClient } from '../../../support/schemas/registry.ts'
 import { startTeams } from '../../../support/security/teams.ts'
 
