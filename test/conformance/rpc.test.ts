@@ -11,7 +11,6 @@ import {
   type RpcStream,
   type RpcStreamHandlers,
 } from '../../src/control-plane/rpc/index.ts'
-import { deferred } from '../../src/foundation/base/index.ts'
 import { createRealPlatform } from '../../src/foundation/platform/index.ts'
 import { createSimulation } from '../simulation/simulator/platform/index.ts'
 import { createSocketRpc } from '../support/fakes/socket-rpc.ts'
@@ -126,7 +125,7 @@ function behaviour({ within }: { readonly within: Within }): void {
 
   test.for(['client', 'server'])('a stream that the %s has filled tells it when it has drained', (sender) =>
     within(async (network, host) => {
-      const drained = deferred<void>()
+      const drained = Promise.withResolvers<void>()
       let isFull = false
       const fill = (stream: RpcStream) => {
         for (let count = 0; !isFull && count < 1000; count++) isFull = !stream.send(Buffer.alloc(64 * 1024, 1))

@@ -7,7 +7,7 @@
  * A change whose id has such a record, as in an open transaction, is parked, and the scheduler goes on. The response waits until
  * the records are replicated.
  */
-import { deferred, type Offset } from '../../foundation/base/index.ts'
+import type { Offset } from '../../foundation/base/index.ts'
 import type { TopicConfig } from '../../foundation/config/index.ts'
 import { type Change, type IdChange, jobIdOfKey } from '../../foundation/jobs/index.ts'
 import { type Timers, within } from '../../foundation/platform/index.ts'
@@ -82,7 +82,7 @@ export class ChangeRequests {
   /** The caller must see to it that `carryOut` runs. */
   async ask(changes: readonly Change[], check: RecordCheck): Promise<ChangeResult> {
     const { leaderEpoch } = this.#replica
-    const ended = deferred<void>()
+    const ended = Promise.withResolvers<void>()
     const asked = changes.map((change) => ({ change, result: undecided }))
     const end = () => void (this.#parked.delete(parked) && ended.resolve())
     const parked: Parked = { asked, check, refusal: undefined, writtenBytes: 0, endOffset: 0, end }

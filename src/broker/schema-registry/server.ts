@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
-import { deferred, isLoopback, jsonValueCountOf, maxJsonValues } from '../../foundation/base/index.ts'
+import { isLoopback, jsonValueCountOf, maxJsonValues } from '../../foundation/base/index.ts'
 import {
   hostNameOf,
   isFromReboundPage,
@@ -101,7 +101,7 @@ export class RegistryServer {
 
   /** Running requests get a moment to finish. */
   async close(): Promise<void> {
-    const late = deferred<void>()
+    const late = Promise.withResolvers<void>()
     const timer = this.#host.platform.timers.set(shutdownGraceMs, late.resolve, { keepsAlive: true })
     await Promise.race([Promise.all(this.#running), late.promise])
     timer.cancel()

@@ -1,6 +1,5 @@
 /** Runs a `Load` in a process of its own, so that neither other loads nor the statistics delay its records. */
 import { fork } from 'node:child_process'
-import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import { BenchError, Load, type LoadHandle, type LoadSpec } from '../../operations/bench/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { reportOf } from '../terminal/error-report.ts'
@@ -27,9 +26,9 @@ export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadS
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     serialization: 'advanced',
   })
-  const ready = deferred<unknown>()
-  const ended = deferred<void>()
-  const pending = new Map<number, Deferred<unknown>>([[readyId, ready]])
+  const ready = Promise.withResolvers<unknown>()
+  const ended = Promise.withResolvers<void>()
+  const pending = new Map<number, PromiseWithResolvers<unknown>>([[readyId, ready]])
   let lastId = readyId
   let failure: BenchError | undefined
   const onEnd = (reason: string) => {
@@ -46,7 +45,7 @@ export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadS
   })
   const ask = async <Value>(call: Call): Promise<Value> => {
     if (failure !== undefined) throw failure
-    const response = deferred<unknown>()
+    const response = Promise.withResolvers<unknown>()
     pending.set(++lastId, response)
     child.send({ id: lastId, ...call }, () => undefined) // fails only if the process has ended, which `onEnd` reports
     return (await response.promise) as Value
@@ -73,12 +72,12 @@ export async function openLoadProcess(target: ClusterCommandOptions, spec: LoadS
 /** The program of a load process. It ends with its parent. */
 export function serveLoad(): void {
   const respond = (message: PendingCall) => process.send?.(message, () => undefined)
-  const opened = deferred<Load>()
+  const opened = Promise.withResolvers<Load>()
   const perform = async (call: Call): Promise<unknown> => {
     if (call.method === 'open') {
       withCluster(call.target, async (cluster) => {
         opened.resolve(await Load.open(cluster, call.spec, busyShareMeter()))
-        await deferred().promise // keeps the cluster open
+        await Promise.withResolvers().promise // keeps the cluster open
       }).catch(opened.reject)
     }
     const load = await opened.promise

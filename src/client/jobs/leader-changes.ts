@@ -1,5 +1,5 @@
 /** Asks the leader of a schedule topic for changes of jobs. `foundation/jobs/job-changes.ts` lists them. */
-import { chunksOf, type Deferred, deferred, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
+import { chunksOf, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
 import type { ChangeKind, ChangeOutcome } from '../../foundation/jobs/index.ts'
 import { nextTurn } from '../../foundation/platform/index.ts'
 import {
@@ -40,7 +40,7 @@ export class OutcomeUnknownError extends RookeryError {
 
 interface Asked {
   readonly change: JobChange
-  readonly response: Deferred<Changed>
+  readonly response: PromiseWithResolvers<Changed>
 }
 
 const changesPerRequest = 500
@@ -66,7 +66,7 @@ export class LeaderChanges {
 
   /** Rejects with `OutcomeUnknownError` if the leader may have made the change, and no response has come in time. */
   ask(change: JobChange): Promise<Changed> {
-    const response = deferred<Changed>()
+    const response = Promise.withResolvers<Changed>()
     if (this.#asked.push({ change, response }) === 1) void this.#sendAll()
     return response.promise
   }

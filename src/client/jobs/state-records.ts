@@ -1,4 +1,4 @@
-import { type Deferred, Deque, deferred, type Offset, type RookeryError } from '../../foundation/base/index.ts'
+import { Deque, type Offset, type RookeryError } from '../../foundation/base/index.ts'
 import { formatTime, scheduleSuffix, stateHeaders, stateKey, stateName } from '../../foundation/jobs/index.ts'
 import { nextTurn, type Timer } from '../../foundation/platform/index.ts'
 import { apis, ErrorCode, type FoundJobs } from '../../foundation/protocol/index.ts'
@@ -31,7 +31,7 @@ interface Question {
   readonly stateNames: readonly string[]
   readonly afterOffset: Offset
   readonly deadlineMs: number
-  readonly response: Deferred<Found>
+  readonly response: PromiseWithResolvers<Found>
 }
 
 /** With the largest results, a response to so many has 3 MB. */
@@ -112,7 +112,7 @@ export class StateRecords {
    */
   lookUp(id: string | null, stateNames: readonly string[], afterOffset: Offset = -1): Promise<Found> {
     const { awake, timeoutMs } = this.cluster
-    const response = deferred<Found>()
+    const response = Promise.withResolvers<Found>()
     this.#questions.pushBack({ id, stateNames, afterOffset, deadlineMs: awake.clock.monotonic() + timeoutMs, response })
     void this.#askAll()
     return response.promise

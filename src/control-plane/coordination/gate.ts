@@ -1,4 +1,3 @@
-import { deferred } from '../../foundation/base/index.ts'
 import type { Clock, Timers } from '../../foundation/platform/index.ts'
 import { CoordinationError } from './coordination-error.ts'
 
@@ -27,7 +26,7 @@ export class Gate {
   async until(isDue: () => boolean, deadlineMs: number, what: string): Promise<void> {
     if (this.#closedBy !== undefined) throw this.#closedBy
     if (isDue()) return
-    const passed = deferred<void>()
+    const passed = Promise.withResolvers<void>()
     const waiter: Waiter = { isDue, pass: () => passed.resolve(), fail: (error) => passed.reject(error) }
     const timer = this.#timers.set(Math.max(0, deadlineMs - this.#clock.monotonic()), () => {
       waiter.fail(new CoordinationError('timed-out', `Timed out waiting for ${what}`))

@@ -14,7 +14,7 @@
  * the node might then confirm what its disk lacks. The exception is a full disk on a sole voter, which waits for room because
  * no other node could take over.
  */
-import { assert, type Deferred, deferred, messageOf, type Uuid } from '../../foundation/base/index.ts'
+import { assert, messageOf, type Uuid } from '../../foundation/base/index.ts'
 import { type Clock, nextTurn, type Timers } from '../../foundation/platform/index.ts'
 import { RaftLog } from './core/log.ts'
 import { hasVoter } from './core/membership.ts'
@@ -105,10 +105,10 @@ export class RaftNode {
   #appliedIndex: LogIndex
   /** The term in which listeners believe that this node leads. */
   #announcedTerm: Term | null = null
-  readonly #waiting = new Map<LogIndex, { readonly term: Term; readonly result: Deferred<ProposeResult> }>()
+  readonly #waiting = new Map<LogIndex, { readonly term: Term; readonly result: PromiseWithResolvers<ProposeResult> }>()
   #voterChange: VoterChange | undefined
   #handover:
-    | { readonly to: NodeId; readonly deadlineTick: number; readonly result: Deferred<TransferResult> }
+    | { readonly to: NodeId; readonly deadlineTick: number; readonly result: PromiseWithResolvers<TransferResult> }
     | undefined
 
   /** Throws `RaftStorageError` when there is no transport, and this node isn't the only voter. */
@@ -330,7 +330,7 @@ export class RaftNode {
     const outcome = this.#core.propose([{ type: 'data', data }])
     if (!outcome.ok) return outcome
     const { lastIndex: index, term } = outcome
-    const result = deferred<ProposeResult>()
+    const result = Promise.withResolvers<ProposeResult>()
     this.#waiting.set(index, { term, result })
     this.#wake()
     return { ok: true, index, term, committed: result.promise }
@@ -394,7 +394,7 @@ export class RaftNode {
     const deadlineTick = this.#core.ticks + handoverTimeouts * this.#config.electionTicks
     if (this.#handover?.to !== target) {
       this.#handover?.result.resolve({ ok: false, reason: 'timeout' }) // it was given up in this turn
-      this.#handover = { to: target, deadlineTick, result: deferred<TransferResult>() }
+      this.#handover = { to: target, deadlineTick, result: Promise.withResolvers<TransferResult>() }
     }
     this.#wake()
     return await this.#handover.result.promise
@@ -572,7 +572,7 @@ export class RaftNode {
     if (change === undefined) return
     const appended = change.drive()
     if (appended !== undefined) {
-      const result = deferred<ProposeResult>()
+      const result = Promise.withResolvers<ProposeResult>()
       this.#waiting.set(appended.index, { term: appended.term, result })
       void result.promise.then((committed) => change.finish(committed))
     }

@@ -13,7 +13,6 @@
  * first catches up as an observer, in rounds. Each round copies the log up to where it ended when the round began. The voter is
  * added once a round takes at most an election timeout (Ongaro's thesis, §4.2.1).
  */
-import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import type { MembershipRefusal } from './core/outcomes.ts'
 import type { RaftCore } from './core/raft.ts'
 import type { LogIndex, Membership, Term, Voter } from './core/types.ts'
@@ -65,7 +64,7 @@ export class VoterChange {
   readonly #deadlineTick: number
   readonly #next: (membership: Membership) => Membership | 'duplicate-voter' | 'voter-not-found'
   readonly #joining: Voter | undefined
-  readonly #result: Deferred<MembershipResult> = deferred()
+  readonly #result: PromiseWithResolvers<MembershipResult> = Promise.withResolvers()
   #round: { readonly target: LogIndex; readonly startTick: number } | undefined
   /** A removal counts the voters that have answered after this tick. */
   #askedTick: number

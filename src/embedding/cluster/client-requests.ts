@@ -1,5 +1,4 @@
 import type { Interceptor, RequestContext, ServedApi } from '../../broker/api/index.ts'
-import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import type { Turnstile } from '../turnstile.ts'
 
 /** The client ids of replica fetchers, of schema registries and of the links between brokers. */
@@ -9,7 +8,7 @@ const brokerClientId = /^broker-\d+(?:-fetcher|-registry)?$/
 export class ClientRequests implements Interceptor {
   readonly #faults: Interceptor
   /** Undefined unless paused. */
-  #resumed: Deferred<void> | undefined
+  #resumed: PromiseWithResolvers<void> | undefined
 
   constructor(faults: Interceptor) {
     this.#faults = faults
@@ -20,7 +19,7 @@ export class ClientRequests implements Interceptor {
   }
 
   pause(): void {
-    this.#resumed ??= deferred<void>()
+    this.#resumed ??= Promise.withResolvers<void>()
   }
 
   resume(): void {

@@ -1,7 +1,6 @@
 import { createDeclaredTopics, type RunningNode } from '../../broker/node/index.ts'
 import type { AlterConfigRequest, CreateTopicRequest } from '../../control-plane/coordination/index.ts'
 import { loadGrpcNetwork, loadNodeMessages } from '../../control-plane/rpc/index.ts'
-import { deferred } from '../../foundation/base/index.ts'
 import { ConfigError, type ParsedConfig, parseConfig, type SettingValue } from '../../foundation/config/index.ts'
 import {
   createMemoryFiles,
@@ -209,7 +208,7 @@ export class LocalCluster {
 
   /** A node waits for the others without a limit, so nodes that cannot reach each other would hang the test silently. */
   async #startNodes({ timers }: Platform): Promise<void> {
-    const overdue = deferred<never>()
+    const overdue = Promise.withResolvers<never>()
     const check = () => {
       const ids = this.nodes.map(({ id }) => id)
       const cutOff = this.nodes.filter(({ state, hasResponse }) => state === 'starting' && !hasResponse)

@@ -1,6 +1,6 @@
 import type { Partition } from '../../broker/replication/index.ts'
 import { emptyImage, type MetadataImage, type PartitionImage } from '../../control-plane/metadata/index.ts'
-import { deferred, messageOf } from '../../foundation/base/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
 import type { Platform } from '../../foundation/platform/index.ts'
 import { listed, ObservationError } from './errors.ts'
 import { HaltedError, type ObservedBroker } from './observed-broker.ts'
@@ -107,7 +107,7 @@ export class Observation {
     describe: () => string | Promise<string>,
     code: ObservationError['code'] = 'WAIT_TIMED_OUT',
   ): Promise<T> {
-    let change = deferred<void>()
+    let change = Promise.withResolvers<void>()
     let isOver = false
     const wake = () => change.resolve()
     const timer = this.platform.timers.set(timeoutMs, () => {
@@ -117,7 +117,7 @@ export class Observation {
     this.#wakes.add(wake)
     try {
       for (;;) {
-        change = deferred<void>() // before `check`, so that no change is missed
+        change = Promise.withResolvers<void>() // before `check`, so that no change is missed
         const isLast = isOver
         if (this.#end !== undefined) throw this.#end
         try {

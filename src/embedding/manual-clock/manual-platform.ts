@@ -1,5 +1,4 @@
 import { isPromise } from 'node:util/types'
-import { deferred } from '../../foundation/base/index.ts'
 import {
   type Clock,
   type FileHandle,
@@ -45,7 +44,7 @@ export function createManualPlatform(real: Platform, startMs: number): ManualPla
   const platform: Platform = { ...real, files: calls.counted(real.files), offload: calls.counted(real.offload) }
   const time = new ManualTime(real, startMs, calls)
   const waitFor = (work: Promise<void>): void => {
-    const overdue = deferred<void>()
+    const overdue = Promise.withResolvers<void>()
     const timer = real.timers.set(maxWorkMs, () => overdue.resolve())
     calls.begin()
     void Promise.race([work, overdue.promise]).finally(() => {

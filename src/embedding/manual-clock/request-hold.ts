@@ -1,5 +1,4 @@
 import type { Interceptor, RequestContext, ServedApi } from '../../broker/api/index.ts'
-import { type Deferred, deferred } from '../../foundation/base/index.ts'
 
 /** The requests that one jump serves while it moves. A count gives the same result on every machine, which a time would not. */
 const maxRequests = 1000
@@ -24,7 +23,7 @@ export class RequestHold implements Interceptor {
   /** The schedules' deliveries when the jump began. */
   #deliveredBefore = 0
   #isLifted = false
-  #hold: Deferred<void> | undefined
+  #hold: PromiseWithResolvers<void> | undefined
   #lastJump: Promise<void> = Promise.resolve()
 
   constructor(next: Interceptor, deliveredCount: () => number) {
@@ -73,7 +72,7 @@ export class RequestHold implements Interceptor {
     const limit = Math.min(maxRaisedRequests, maxRequests + moreRequestsPerDelivery * deliveries)
     // No request may overtake one that is held.
     if (++this.#requestCount <= limit && this.#hold === undefined) return handle()
-    this.#hold ??= deferred()
+    this.#hold ??= Promise.withResolvers()
     return this.#hold.promise.then(handle)
   }
 

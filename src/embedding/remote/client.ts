@@ -1,4 +1,3 @@
-import { deferred } from '../../foundation/base/index.ts'
 import { createRealPlatform } from '../../foundation/platform/index.ts'
 import { invalid } from '../helpers/arguments.ts'
 import { ObservationError } from '../helpers/errors.ts'
@@ -45,7 +44,7 @@ async function call<Result>(
   const socket = await network.connect({ host, port, timeoutMs: connectTimeoutMs }).catch((error: unknown) => {
     throw ended(error)
   })
-  const last = deferred<Exclude<ServerMessage, { kind: 'match' }>>()
+  const last = Promise.withResolvers<Exclude<ServerMessage, { kind: 'match' }>>()
   const onMessage = async (message: ServerMessage) => {
     if (message.kind !== 'match') return last.resolve(message)
     send(socket, { kind: 'verdict', id: message.id, matches: Boolean(await where?.(receivedRecord(message.record))) })

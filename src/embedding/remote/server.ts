@@ -1,5 +1,5 @@
 import { timingSafeEqual } from 'node:crypto'
-import { type Deferred, deferred, messageOf } from '../../foundation/base/index.ts'
+import { messageOf } from '../../foundation/base/index.ts'
 import { createRealPlatform, type Socket } from '../../foundation/platform/index.ts'
 import { BrokerRecord } from '../helpers/broker-record.ts'
 import { ObservationError } from '../helpers/errors.ts'
@@ -59,7 +59,7 @@ class ServedCall {
   readonly #socket: Socket
   readonly #backend: HelperBackend
   /** The predicate's results, by the id of the record that was sent. */
-  readonly #verdicts: Deferred<boolean>[] = []
+  readonly #verdicts: PromiseWithResolvers<boolean>[] = []
   #isClosed = false
 
   constructor(socket: Socket, backend: HelperBackend) {
@@ -95,7 +95,7 @@ class ServedCall {
 
   #match(record: BrokerRecord): Promise<boolean> | boolean {
     if (this.#isClosed) return true
-    const verdict = deferred<boolean>()
+    const verdict = Promise.withResolvers<boolean>()
     send(this.#socket, { kind: 'match', id: this.#verdicts.push(verdict) - 1, record: sendable(record) })
     return verdict.promise
   }

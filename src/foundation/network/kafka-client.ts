@@ -1,4 +1,4 @@
-import { deferred, messageOf } from '../base/index.ts'
+import { messageOf } from '../base/index.ts'
 import type { Platform, Socket, Timer, Timers, TlsIdentity } from '../platform/index.ts'
 import {
   type Api,
@@ -250,7 +250,7 @@ export class KafkaClient {
     body: MessageInput<Request>,
     timeoutMs: number,
   ): Promise<MessageType<Response>> {
-    const response = deferred<MessageType<Response>>()
+    const response = Promise.withResolvers<MessageType<Response>>()
     held.push(() => {
       try {
         if (this.#error !== undefined) throw this.#error
@@ -269,7 +269,7 @@ export class KafkaClient {
     timeoutMs: number,
   ): Promise<MessageType<Response>> {
     if (this.#error !== undefined) return Promise.reject(this.#error)
-    const response = deferred<MessageType<Response>>()
+    const response = Promise.withResolvers<MessageType<Response>>()
     this.#await(api, version, this.#send(api, version, body), timeoutMs, response)
     return response.promise
   }

@@ -1,4 +1,4 @@
-import { assert, type Deferred, deferred, type Remote } from '../base/index.ts'
+import { assert, type Remote } from '../base/index.ts'
 import type { ThreadPort, Timers } from './ports.ts'
 
 /** A call has a name, and id 0 if it gets no response. */
@@ -31,7 +31,7 @@ export class ThreadChannel {
   readonly #port: ThreadPort
   readonly #options: ThreadChannelOptions
   readonly #handlers = new Map<string, Handler>()
-  readonly #waiting = new Map<number, Deferred<unknown>>()
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
   #outbox: Message[] = []
   #moved: ArrayBuffer[] = []
   #lastId = 0
@@ -60,7 +60,7 @@ export class ThreadChannel {
 
   call(name: string, ...input: readonly unknown[]): Promise<unknown> {
     if (this.#ended !== undefined) return Promise.reject(this.#ended)
-    const result = deferred<unknown>()
+    const result = Promise.withResolvers<unknown>()
     this.#send(['call', ++this.#lastId, name, input])
     this.#waiting.set(this.#lastId, result)
     return result.promise

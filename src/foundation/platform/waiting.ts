@@ -1,4 +1,4 @@
-import { deferred, maxTimerMs, unlessAborted } from '../base/index.ts'
+import { maxTimerMs, unlessAborted } from '../base/index.ts'
 import type { Timers } from './ports.ts'
 
 /** Resolves `delayMs` (0 or more) from now at the earliest. Doesn't keep the process alive. */
@@ -17,7 +17,7 @@ export function nextTurn(timers: Pick<Timers, 'defer'>): Promise<void> {
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export function pauseUnlessAborted(timers: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
-  const passed = deferred<void>()
+  const passed = Promise.withResolvers<void>()
   const timer = timers.set(delayMs, () => passed.resolve())
   return unlessAborted(passed.promise, signal).catch(() => timer.cancel())
 }

@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from '../../foundation/base/index.ts'
 import type { Time, Timer } from '../../foundation/platform/index.ts'
 import type { PendingRead } from '../log/index.ts'
 
@@ -28,7 +27,7 @@ export interface Download<T> {
 
 interface Entry<T> {
   readonly download: Download<T>
-  readonly done: Deferred<void>
+  readonly done: PromiseWithResolvers<void>
   value?: T
   failure?: { readonly error: unknown }
   /** 0 until the download starts. */
@@ -123,7 +122,7 @@ export class DownloadCache<T extends Sized> {
   #add(download: Download<T>): Entry<T> {
     const entry = {
       download,
-      done: deferred<void>(),
+      done: Promise.withResolvers<void>(),
       chargedBytes: 0,
       keptUntilMs: Number.POSITIVE_INFINITY,
       askedAtMs: this.#time.clock.monotonic(),

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { describeGroup } from '../../../src/client/engine/index.ts'
 import { TransactionWriter } from '../../../src/client/engine/producer/index.ts'
 import type { Transaction } from '../../../src/client.ts'
-import { deferred } from '../../../src/foundation/base/index.ts'
 import { numbers, outcomeOf } from '../../support/clients/send-outcomes.ts'
 import { until } from '../../support/condition.ts'
 import type { Stage } from './stage.ts'
@@ -127,7 +126,7 @@ export function transactionCases(stage: Stage): void {
     await using kafka = await stage.connect()
     const hang = async ({ send }: Transaction) => {
       await send(topic, { value: 'stuck' })
-      await deferred().promise
+      await Promise.withResolvers().promise
     }
     const id = 'hanging'
     expect(await outcomeOf(kafka.transaction(hang, { id, timeoutMs: 500 }))).toBe('TRANSACTION_TIMED_OUT false')

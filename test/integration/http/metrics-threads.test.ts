@@ -2,7 +2,6 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type NodeView, raftStorageOnDisk, startNode } from '../../../src/broker/node/index.ts'
-import { deferred } from '../../../src/foundation/base/index.ts'
 import { createRealPlatform, createRealThreads } from '../../../src/foundation/platform/index.ts'
 import { apis, buildBatch } from '../../../src/foundation/protocol/index.ts'
 import { silentLogger } from '../../../src/foundation/telemetry/index.ts'
@@ -75,7 +74,7 @@ test('a node that recovers the logs of a data thread is live, and reports their 
   await node.stop()
   await rm(join(folder, '.kafka_cleanshutdown'))
   const platform = createRealPlatform()
-  const mayRead = deferred<void>()
+  const mayRead = Promise.withResolvers<void>()
   const files = replaceFiles(platform.files, {}, (handle) => ({
     read: (...args) => mayRead.promise.then(() => handle.read(...args)),
   }))

@@ -1,5 +1,5 @@
 import type { BrokerImage } from '../../../control-plane/metadata/index.ts'
-import { type BrokerEpoch, type BrokerId, deferred, messageOf } from '../../../foundation/base/index.ts'
+import { type BrokerEpoch, type BrokerId, messageOf } from '../../../foundation/base/index.ts'
 import { type ClientSecurity, KafkaClient, KafkaClientError } from '../../../foundation/network/index.ts'
 import type { Platform } from '../../../foundation/platform/index.ts'
 import type { Api, ApiMessage, MessageInput, MessageType } from '../../../foundation/protocol/index.ts'
@@ -101,7 +101,7 @@ export class BrokerLinks {
     const { host, port } = endpoint
     const clientId = `broker-${localId}`
     const expects = clusterId === undefined ? undefined : { clusterId, nodeId: brokerId }
-    const { promise: connecting, resolve, reject: fail } = deferred<KafkaClient>()
+    const { promise: connecting, resolve, reject: fail } = Promise.withResolvers<KafkaClient>()
     KafkaClient.connect({ platform, host, port, clientId, timeoutMs, security, expects }).then(
       (client) => {
         link.client = client

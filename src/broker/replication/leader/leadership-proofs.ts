@@ -19,7 +19,6 @@
 import {
   type BrokerId,
   Coalesced,
-  deferred,
   type LeaderEpoch,
   partitionName,
   type TopicPartition,
@@ -103,7 +102,7 @@ export class LeadershipProofs {
     const successors = this.#possibleSuccessors(target, epoch)
     if (successors === undefined) return 'ended'
     const waiting = new Set(successors)
-    const byReplicas = deferred<Finding>()
+    const byReplicas = Promise.withResolvers<Finding>()
     const ask = async (brokerId: BrokerId) => {
       const finding = await this.#askReplica(brokerId, target, epoch)
       waiting.delete(brokerId)

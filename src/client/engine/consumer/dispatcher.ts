@@ -1,4 +1,4 @@
-import { Deque, deferred, maxTimerMs, partitionName } from '../../../foundation/base/index.ts'
+import { Deque, maxTimerMs, partitionName } from '../../../foundation/base/index.ts'
 import type { Platform } from '../../../foundation/platform/index.ts'
 import { ClientError } from '../client-error.ts'
 import type { Backlog } from './backlog.ts'
@@ -125,7 +125,7 @@ export class Dispatcher {
   drain(partition: OwnedPartition, timeoutMs: number): Promise<void> {
     const { timers } = this.#options.platform
     const { window, backoffs, running } = partition
-    partition.drained ??= deferred()
+    partition.drained ??= Promise.withResolvers()
     window.close()
     this.#dropFilling(partition)
     for (const [entry, timer] of backoffs) {

@@ -1,4 +1,4 @@
-import { type ConsumerStatus, deferred, partitionName, type Uuid } from '../../../foundation/base/index.ts'
+import { type ConsumerStatus, partitionName, type Uuid } from '../../../foundation/base/index.ts'
 import { within } from '../../../foundation/platform/index.ts'
 import { ErrorCode } from '../../../foundation/protocol/index.ts'
 import { ClientError } from '../client-error.ts'
@@ -79,8 +79,8 @@ export class GroupConsumer {
   /** The topic id under which each partition was last read. */
   readonly #topicIds = new Map<string, Uuid>()
   readonly #outages = new Set<Outage>()
-  readonly #joined = deferred<void>()
-  readonly #stopped = deferred<void>()
+  readonly #joined = Promise.withResolvers<void>()
+  readonly #stopped = Promise.withResolvers<void>()
   /** Resolves when the partitions that were assigned last have their starts. */
   #placing: Promise<void> = Promise.resolve()
   #hasJoined = false
@@ -267,7 +267,7 @@ export class GroupConsumer {
   #start(topicPartitions: readonly Assigned[]): void {
     const partitions = topicPartitions.map((topicPartition) => this.#dispatcher.open(topicPartition))
     for (const partition of partitions) this.#partitions.set(partitionName(partition.topicPartition), partition)
-    const firstPass = deferred<void>()
+    const firstPass = Promise.withResolvers<void>()
     this.#placing = firstPass.promise
     this.#topicPartition(partitions, firstPass.resolve).then(firstPass.resolve, (error: unknown) => this.#fail(error))
   }

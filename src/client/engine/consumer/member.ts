@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import { Alarm } from '../alarm.ts'
 import type { Cluster } from '../cluster.ts'
@@ -34,7 +33,7 @@ export class Member {
   readonly #options: MemberOptions
   readonly #ownership = new Ownership()
   readonly #alarm: Alarm
-  readonly #hasReleasedAll = deferred<void>()
+  readonly #hasReleasedAll = Promise.withResolvers<void>()
   #protocol: GroupProtocol
   /** Fires when the coordinator has not been heard for a whole session. */
   #session: Timer | undefined
@@ -45,7 +44,7 @@ export class Member {
   /** The start of the last beat that was answered. */
   #renewedAtMs = Number.NEGATIVE_INFINITY
   /** Resolved by the response to the next beat that starts. */
-  #nextRenewal: Deferred<void> | undefined
+  #nextRenewal: PromiseWithResolvers<void> | undefined
   #hasExpired = false
   #isLeaving = false
 
@@ -98,7 +97,7 @@ export class Member {
   async renew(): Promise<void> {
     const { cluster, sessionTimeoutMs } = this.#options
     if (cluster.platform.clock.monotonic() - this.#renewedAtMs < sessionTimeoutMs * freshShare) return
-    this.#nextRenewal ??= deferred()
+    this.#nextRenewal ??= Promise.withResolvers()
     this.wake()
     await this.#nextRenewal.promise
   }

@@ -1,4 +1,4 @@
-import { type Deferred, Deque, type PartitionStatus, type Uuid } from '../../../foundation/base/index.ts'
+import { Deque, type PartitionStatus, type Uuid } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import { headersSizeOf } from '../../../foundation/protocol/index.ts'
 import type { TransactionWriter } from '../producer/index.ts'
@@ -100,7 +100,7 @@ export class OwnedPartition {
   /** The feed has passed records that were dropped, so the window must not follow it. */
   isBehindFeed = false
   /** Set once no more records are admitted. Resolves when no handler runs. */
-  drained: Deferred<void> | undefined
+  drained: PromiseWithResolvers<void> | undefined
 
   // The committer's part.
   isDirty = false

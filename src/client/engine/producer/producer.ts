@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import { type Deferred, deferred, partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
+import { partitionName, type TopicPartition } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import {
   apis,
@@ -111,7 +111,7 @@ export class Producer {
   #isHoldingBack = false
   #forgetAtMs = 0
   #sweepTimer: Timer | undefined
-  #idle: Deferred<void> | undefined
+  #idle: PromiseWithResolvers<void> | undefined
   #abandoned: { readonly error: unknown } | undefined
 
   constructor(cluster: Cluster, options: ProducerOptions = {}, transaction?: ProducerTransaction) {
@@ -160,7 +160,7 @@ export class Producer {
 
   /** Resolves when every record has its result. */
   idle(): Promise<void> {
-    this.#idle ??= deferred()
+    this.#idle ??= Promise.withResolvers()
     this.#schedule()
     return this.#idle.promise
   }

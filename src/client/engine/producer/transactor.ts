@@ -14,7 +14,6 @@
  * `CoordinatorSession.hasTimedOut` recognises that, and the id is then taken anew. And an id that this class has made up is
  * known to no other process, so it is always taken anew.
  */
-import { deferred } from '../../../foundation/base/index.ts'
 import { ErrorCode } from '../../../foundation/protocol/index.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { Cluster } from '../cluster.ts'
@@ -131,7 +130,7 @@ export class Transactor {
   }
 
   async #within<Result>(timeoutMs: number, working: Promise<Result>): Promise<Result> {
-    const interrupted = deferred<never>()
+    const interrupted = Promise.withResolvers<never>()
     const message = `Transaction ${this.#transactionalId} has not ended within timeoutMs=${timeoutMs}, and was aborted`
     const expire = () => interrupted.reject(new ClientError('TRANSACTION_TIMED_OUT', message, { mayBeStored: false }))
     const timer = this.#cluster.platform.timers.set(timeoutMs, expire, { keepsAlive: true })
@@ -156,7 +155,7 @@ class TransactionCalls {
   isUsed = false
   readonly #session: CoordinatorSession
   readonly #producer: Producer
-  readonly #finished = deferred<void>()
+  readonly #finished = Promise.withResolvers<void>()
   /** `work` counts as one. */
   #pendingCount = 1
   #failure: { readonly error: unknown } | undefined

@@ -15,7 +15,7 @@
  *
  * A decision that throws has a bug. Only its own request is rejected, and nothing of it reaches the head.
  */
-import { assert, type Deferred, deferred } from '../../../foundation/base/index.ts'
+import { assert } from '../../../foundation/base/index.ts'
 import {
   historyRecords,
   laggingLeaderRecords,
@@ -109,7 +109,7 @@ export class ControllerLoop {
 
   /** Decides at once, or queues the request while too many records are unstored. */
   submit<Response>(decide: Decide<Response>, { needsProof = false } = {}): Promise<ControllerResponse<Response>> {
-    const response = deferred<ControllerResponse<Response>>()
+    const response = Promise.withResolvers<ControllerResponse<Response>>()
     if (this.#head === undefined) {
       response.resolve(notController(false))
     } else if (this.#queue.length >= this.#maxQueuedRequests) {
@@ -170,7 +170,11 @@ export class ControllerLoop {
     return true
   }
 
-  #run<Response>(decide: Decide<Response>, needsProof: boolean, result: Deferred<ControllerResponse<Response>>): void {
+  #run<Response>(
+    decide: Decide<Response>,
+    needsProof: boolean,
+    result: PromiseWithResolvers<ControllerResponse<Response>>,
+  ): void {
     assert(this.#head !== undefined, 'an inactive loop has no queue')
     let step: Step<Response>
     try {

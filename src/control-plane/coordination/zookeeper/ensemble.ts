@@ -1,4 +1,4 @@
-import { addressText, deferred, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
+import { addressText, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
 import type { ZooKeeperConfig } from '../../../foundation/config/index.ts'
 import { type Platform, pauseUnlessAborted } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
@@ -78,7 +78,7 @@ export class Ensemble {
     onState: (state: SessionState) => void,
   ): Promise<ZooKeeperSession> {
     let joined: ZooKeeperSession | undefined
-    let stateChange = deferred<void>()
+    let stateChange = Promise.withResolvers<void>()
     const untilUsable = async (session: ZooKeeperSession) => {
       for (;;) {
         try {
@@ -89,7 +89,7 @@ export class Ensemble {
           this.#refusal = error.message
         }
         // Only a restart of the servers brings their data back. Further writes to an older copy must not make it pass.
-        stateChange = deferred<void>()
+        stateChange = Promise.withResolvers<void>()
         if (session.state === 'connected') await stateChange.promise
         this.#refusal = undefined
       }

@@ -1,4 +1,4 @@
-import { assert, type BrokerId, deferred, errorOf, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
+import { assert, type BrokerId, errorOf, type Uuid, unlessAborted } from '../../../foundation/base/index.ts'
 import {
   type BrokerRegistration,
   type ControllerResponse,
@@ -46,7 +46,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   readonly #loader: MetadataLoader
   readonly #calls: ControllerCalls
   readonly #stopping = new AbortController()
-  readonly #registered = deferred<void>()
+  readonly #registered = Promise.withResolvers<void>()
   #listener: QuorumListener | undefined
   #sessions: Promise<void> | undefined
   #session: ZooKeeperSession | undefined
@@ -173,7 +173,7 @@ export class ZooKeeperQuorum implements MetadataQuorum {
     const seen = () => ({ controllerEpoch: this.image.term, writeCount: this.#seenWriteCount })
     const broker = { ...this.#options, seen }
     while (!signal.aborted) {
-      const ended = deferred<void>()
+      const ended = Promise.withResolvers<void>()
       const session: ZooKeeperSession = await ensemble.join(broker, this.#isStarted, signal, (state) => {
         if (state === 'disconnected' && disconnects) disconnects.value++
         if (state === 'expired') {

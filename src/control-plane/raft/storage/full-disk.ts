@@ -1,4 +1,3 @@
-import { deferred } from '../../../foundation/base/index.ts'
 import { FileError, isDiskFull, pause, type Timers } from '../../../foundation/platform/index.ts'
 import { RaftStorageError } from './errors.ts'
 import type { KeyValueStore } from './key-value-store.ts'
@@ -32,7 +31,7 @@ export class FullDisk {
   readonly #recovery: FullDiskRecovery | undefined
   readonly #timers: Timers
   #policy: FullDiskPolicy | undefined
-  readonly #stopped = deferred<void>()
+  readonly #stopped = Promise.withResolvers<void>()
   #isStopped: boolean = false
   #isWaiting: boolean = false
 

@@ -18,7 +18,7 @@
  * A failed sync is never retried. The system may have dropped the unwritten pages, so a second sync could succeed without
  * storing them. The log goes offline instead, and must be recovered.
  */
-import { type Deferred, deferred, maxTimerMs, type Offset } from '../../../foundation/base/index.ts'
+import { maxTimerMs, type Offset } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -28,7 +28,7 @@ interface Waiter {
   readonly offset: Offset
   /** True: it waits for the synced offset. False: for the stored offset. */
   readonly needsSegments: boolean
-  readonly done: Deferred<void>
+  readonly done: PromiseWithResolvers<void>
 }
 
 export interface FlushedLog {
@@ -146,7 +146,7 @@ export class Flusher {
 
   #wait(offset: Offset, needsSegments: boolean): Promise<void> {
     if (this.#stopError !== undefined) return Promise.reject(this.#stopError)
-    const waiter = { offset, needsSegments, done: deferred<void>() }
+    const waiter = { offset, needsSegments, done: Promise.withResolvers<void>() }
     this.#waiters.push(waiter)
     return waiter.done.promise
   }

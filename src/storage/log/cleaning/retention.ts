@@ -1,4 +1,4 @@
-import { deferred, forEachBounded, type Offset } from '../../../foundation/base/index.ts'
+import { forEachBounded, type Offset } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
 import { nextTurn, type Time, trustedNow } from '../../../foundation/platform/index.ts'
 import { BatchView } from '../../../foundation/protocol/index.ts'
@@ -61,7 +61,7 @@ export async function enforceRetentionOfAll(logs: readonly ExpiringLog[], { cloc
     await turns.run(async () => {
       if ((index + 1) % logsPerTurn === 0) await nextTurn(timers)
       if (!log.isOnline) return
-      const moving = deferred<void>()
+      const moving = Promise.withResolvers<void>()
       done = enforceRetention(log, trustedNow(clock), moving.resolve)
       await Promise.race([moving.promise, done])
     })

@@ -1,12 +1,5 @@
 import { basename, join, sep } from 'node:path'
-import {
-  type BrokerEpoch,
-  type Deferred,
-  deferred,
-  forEachBounded,
-  partitionName,
-  type Uuid,
-} from '../../../foundation/base/index.ts'
+import { type BrokerEpoch, forEachBounded, partitionName, type Uuid } from '../../../foundation/base/index.ts'
 import type { TopicConfig } from '../../../foundation/config/index.ts'
 import { FileError, isOutOfFiles, replaceFile } from '../../../foundation/platform/index.ts'
 import type { Logger } from '../../../foundation/telemetry/index.ts'
@@ -90,7 +83,7 @@ export class LogDirectory implements LogHost {
   #isIntact = false
   #isMarkedIntact = false
   /** Set while `reopen` runs. */
-  #reopening: Deferred<void> | undefined
+  #reopening: PromiseWithResolvers<void> | undefined
   /** True during the last step of `reopen`, which writes although the directory is still offline. */
   #isSavingState = false
   /** The deletions that are changing files. They never reject. */
@@ -533,7 +526,7 @@ export class LogDirectory implements LogHost {
     // The load must not find a directory that is about to be renamed.
     while (this.#deletions.size > 0) await Promise.all(this.#deletions)
     if (!this.canReopen) throw this.#error
-    const reopening = deferred<void>()
+    const reopening = Promise.withResolvers<void>()
     this.#reopening = reopening
     const before = new Map(this.#replicas.allOpened().map(([name, { log }]) => [name, log]))
     let undo: (() => void) | undefined

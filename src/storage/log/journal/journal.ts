@@ -23,14 +23,7 @@
  * An error in any of these steps takes the directory offline, and leaves the files for a replay. So does a log that a bug has
  * stopped before its checkpoint.
  */
-import {
-  allFinished,
-  assert,
-  type Deferred,
-  deferred,
-  keepHiddenClass,
-  type Offset,
-} from '../../../foundation/base/index.ts'
+import { allFinished, assert, keepHiddenClass, type Offset } from '../../../foundation/base/index.ts'
 import type { Timer } from '../../../foundation/platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -104,7 +97,7 @@ interface JournalHost {
 
 interface Fence {
   readonly key: Buffer
-  readonly done: Deferred<void>
+  readonly done: PromiseWithResolvers<void>
 }
 
 export class Journal {
@@ -171,7 +164,7 @@ export class Journal {
   fence(member: JournalMember): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error)
     if (this.#current === undefined) return this.#removing ?? Promise.resolve()
-    const fence = { key: member.key, done: deferred<void>() }
+    const fence = { key: member.key, done: Promise.withResolvers<void>() }
     this.#fences.push(fence)
     this.#schedule()
     return fence.done.promise

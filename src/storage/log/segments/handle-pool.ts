@@ -1,5 +1,5 @@
 import { sep } from 'node:path'
-import { assert, type Deferred, Deque, deferred } from '../../../foundation/base/index.ts'
+import { assert, Deque } from '../../../foundation/base/index.ts'
 import { FileError, type FileHandle, type Files, isOutOfFiles } from '../../../foundation/platform/index.ts'
 
 /** Most files that one append opens at once. The first append to a partition needs them all. */
@@ -24,7 +24,7 @@ export class HandlePool {
   readonly #unsynced = new Set<PooledFile>()
   readonly #closing = new Set<Promise<void>>()
   /** Discarded files that are still open, because of a call in flight or a close. */
-  readonly #discarded = new Map<PooledFile, Deferred<void>>()
+  readonly #discarded = new Map<PooledFile, PromiseWithResolvers<void>>()
   readonly #waiting = new Deque<() => void>()
   #openCount = 0
   #isUsingRoom: boolean = false
@@ -203,7 +203,7 @@ export class HandlePool {
 
   /** @internal The file is open, and is closed after its last call. */
   onDiscarded(file: PooledFile): void {
-    if (!this.#discarded.has(file)) this.#discarded.set(file, deferred())
+    if (!this.#discarded.has(file)) this.#discarded.set(file, Promise.withResolvers())
   }
 
   /** Resolves when the discarded files in `directory` are closed. Windows can't rename a directory with open files. */

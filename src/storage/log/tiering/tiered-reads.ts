@@ -1,4 +1,4 @@
-import { deferred, type Offset } from '../../../foundation/base/index.ts'
+import type { Offset } from '../../../foundation/base/index.ts'
 import type { Timers } from '../../../foundation/platform/index.ts'
 import { RemoteStorageError } from '../errors.ts'
 import type { LogReader } from '../reads/log-reader.ts'
@@ -54,7 +54,7 @@ export class TieredReads {
   }
 
   async #readWhenDownloaded(first: PendingRead, options: ReadOptions): Promise<Read> {
-    const overdue = deferred<'overdue'>()
+    const overdue = Promise.withResolvers<'overdue'>()
     const timer = this.#timers.set(maxDownloadWaitMs, () => overdue.resolve('overdue'))
     try {
       let read: ReadResult | PendingRead = first

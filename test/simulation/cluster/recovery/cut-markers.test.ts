@@ -3,7 +3,6 @@ import { expect, test } from 'vitest'
 import { FollowedReplica } from '../../../../src/broker/replication/follower/followed-replica.ts'
 import { connectOn } from '../../../../src/client/api/client.ts'
 import { noLeader } from '../../../../src/control-plane/metadata/index.ts'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { apis } from '../../../../src/foundation/protocol/index.ts'
 import type { LogDirectory } from '../../../../src/storage/log/directory/log-directory.ts'
 import type { LocalLog } from '../../../../src/storage/log/local-log.ts'
@@ -20,7 +19,7 @@ async function withOpenTransaction() {
   await cluster.createTopic('orders', [2, 3])
   const bootstrapServers = cluster.node(1)!.bootstrapServers
   const kafka = await simulation.run(connectOn(simulation.host('app').platform, { bootstrapServers }))
-  const [sent, mayEnd] = [deferred<void>(), deferred<void>()]
+  const [sent, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const ended = kafka.transaction(async (transaction) => {
     await transaction.send('orders', { value: 'first' })
     sent.resolve()

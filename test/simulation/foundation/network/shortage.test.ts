@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { type ConnectionFacts, KafkaServer, type RequestResult } from '../../../../src/foundation/network/index.ts'
 import { type LogFields, Metrics, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 import { seriesLength } from '../../../support/seeds.ts'
@@ -37,7 +36,7 @@ interface Sender {
 async function setUp(maxIdleMs = 600_000) {
   const { platform, network, time } = memoryPlatform()
   const warnings: LogFields[] = []
-  const appended = deferred<void>()
+  const appended = Promise.withResolvers<void>()
   const poll = async (connection: ConnectionFacts): Promise<RequestResult> => {
     await appended.promise
     const memory = connection.waitForResponseMemory()

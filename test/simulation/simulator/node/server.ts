@@ -1,7 +1,7 @@
 import { type InlineParts, type NodeOptions, type RunningNode, startNode } from '../../../../src/broker/node/index.ts'
 import { CoordinationError } from '../../../../src/control-plane/coordination/index.ts'
 import { loadNodeMessages } from '../../../../src/control-plane/rpc/index.ts'
-import { deferred, RookeryError } from '../../../../src/foundation/base/index.ts'
+import { RookeryError } from '../../../../src/foundation/base/index.ts'
 import { parseConfig } from '../../../../src/foundation/config/index.ts'
 import type { Files, ObjectStore, Platform, Timers } from '../../../../src/foundation/platform/index.ts'
 import { type Logger, silentLogger } from '../../../../src/foundation/telemetry/index.ts'
@@ -216,7 +216,7 @@ export class Server {
     const stopped = node.stop().catch((error: unknown) => {
       if (!this.isExcused) this.#world().history.fail(error as Error)
     })
-    const ended = deferred<void>()
+    const ended = Promise.withResolvers<void>()
     this.#onEnd = () => ended.resolve()
     await Promise.race([stopped, ended.promise]) // a process that is gone resolves nothing
     await sleep(this.#world().timers, 0)

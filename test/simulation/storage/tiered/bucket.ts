@@ -1,4 +1,3 @@
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { type ObjectStore, ObjectStoreError, type Platform } from '../../../../src/foundation/platform/index.ts'
 import { type SliceName, sliceNameOf } from '../../../../src/storage/tiered/slices/index.ts'
 import { faultyStore, type Objects } from '../../operations/copies/faulty-store.ts'
@@ -34,7 +33,7 @@ export class Bucket {
   /** Calls are slow, fail, hang, or take effect and then fail. */
   isProblemy = false
   listener: BucketListener | undefined
-  #outage: { readonly kind: 'fails' | 'hangs'; readonly ended: ReturnType<typeof deferred<void>> } | undefined
+  #outage: { readonly kind: 'fails' | 'hangs'; readonly ended: PromiseWithResolvers<void> } | undefined
   /** Uploads that are stuck on their way. They outlive their broker. */
   #held: Objects | undefined
 
@@ -68,7 +67,7 @@ export class Bucket {
 
   /** The result ends the outage. */
   goDown(kind: 'fails' | 'hangs'): () => void {
-    const ended = deferred<void>()
+    const ended = Promise.withResolvers<void>()
     this.#outage = { kind, ended }
     return () => {
       this.#outage = undefined

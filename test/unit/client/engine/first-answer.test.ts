@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest'
 import { firstResponse } from '../../../../src/client/engine/first-response.ts'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { KafkaClientError } from '../../../../src/foundation/network/index.ts'
 import type { Timers } from '../../../../src/foundation/platform/index.ts'
 import { turn } from '../../../support/condition.ts'
 
 /** Three candidates whose answers the test gives. `losePatience` runs the pending timer. */
 function race() {
-  const answers = [0, 1, 2].map(() => deferred<string>())
+  const answers = [0, 1, 2].map(() => Promise.withResolvers<string>())
   const asked: number[] = []
   const pending = new Set<() => void>()
   const timers: Timers = {

@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest'
 import { TokenVerifier } from '../../../../src/control-plane/security/oauth-tokens.ts'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../src/foundation/telemetry/index.ts'
 import { until } from '../../../support/condition.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'
@@ -60,7 +59,7 @@ test.each(['first', 'second'])('a JWKS file key stops working 2 s after key id %
 
 test('a login does not wait for an identity provider that hangs during a JWKS refresh', async () => {
   const { time, provider, first, accepts } = await start('https://provider/keys')
-  provider.keys = deferred<string>().promise
+  provider.keys = Promise.withResolvers<string>().promise
   time.advance(hourMs)
   expect(await accepts(first)).toBe(true)
   expect(provider.reads).toBe(2)

@@ -1,6 +1,5 @@
 import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { KafkaServer, type RequestResult, type ResponseLoan } from '../../../../src/foundation/network/index.ts'
 import { NetworkMetrics } from '../../../../src/foundation/network/metrics.ts'
 import { type LogFields, type Logger, Metrics } from '../../../../src/foundation/telemetry/index.ts'
@@ -35,7 +34,7 @@ class ManualHandler implements StatelessHandler {
     const text = frame.toString('utf8', 2)
     this.begun.push(text)
     this.signals.push(connection.signal)
-    const { promise, resolve, reject } = deferred<RequestResult>()
+    const { promise, resolve, reject } = Promise.withResolvers<RequestResult>()
     this.#waiting.set(text, resolve)
     this.#rejecting.set(text, reject)
     return promise
@@ -918,7 +917,7 @@ describe('any course of events', () => {
         const waiting: { text: string; resolve: (answer: RequestResult) => void; reject: (error: Error) => void }[] = []
         const handler: StatelessHandler = {
           handle: (frame) => {
-            const { promise, resolve, reject } = deferred<RequestResult>()
+            const { promise, resolve, reject } = Promise.withResolvers<RequestResult>()
             waiting.push({ text: frame.toString('latin1', 2, 8), resolve, reject })
             return promise
           },

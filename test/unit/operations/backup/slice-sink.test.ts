@@ -1,6 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { deferred } from '../../../../src/foundation/base/index.ts'
 import { buildBatch } from '../../../../src/foundation/protocol/index.ts'
 import type { Archive } from '../../../../src/operations/backup/archive.ts'
 import {
@@ -14,7 +13,7 @@ import { SliceSink } from '../../../../src/operations/backup/slice-sink.ts'
 import { bug, memoryArchive, outage, refusal, topicId } from './memory-archive.ts'
 
 test('a backup takes more batches while slices are written, up to its bound of memory', async () => {
-  const written = deferred<void>()
+  const written = Promise.withResolvers<void>()
   const archive = { clusterId: 'cluster', store: {}, put: () => written.promise } as unknown as Archive
   const sink = new SliceSink(archive, () => {})
   const batch = buildBatch({ records: [{ timestamp: 1, value: Buffer.alloc(4 * 1024 * 1024) }] })

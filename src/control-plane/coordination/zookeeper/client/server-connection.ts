@@ -1,4 +1,4 @@
-import { addressText, Deque, deferred, messageOf } from '../../../../foundation/base/index.ts'
+import { addressText, Deque, messageOf } from '../../../../foundation/base/index.ts'
 import { FrameError, FrameReader } from '../../../../foundation/network/index.ts'
 import type { Platform, Socket } from '../../../../foundation/platform/index.ts'
 import { ZooKeeperError } from './session.ts'
@@ -48,7 +48,7 @@ export class ServerConnection {
       if (this.#closeReason !== undefined) {
         throw new ZooKeeperError('connection-loss', `${this.address} ${this.#closeReason}`)
       }
-      const woken = deferred<void>()
+      const woken = Promise.withResolvers<void>()
       this.#wakeReader = woken.resolve
       await woken.promise
     }

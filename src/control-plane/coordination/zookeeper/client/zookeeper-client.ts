@@ -1,4 +1,4 @@
-import { addressText, Deque, deferred, unlessAborted } from '../../../../foundation/base/index.ts'
+import { addressText, Deque, unlessAborted } from '../../../../foundation/base/index.ts'
 import { NetworkError, nextTurn, type Platform, type Timer } from '../../../../foundation/platform/index.ts'
 import type { Logger } from '../../../../foundation/telemetry/index.ts'
 import {
@@ -84,7 +84,7 @@ interface Request {
 class ZooKeeperClient implements ZooKeeperSession {
   readonly #options: ZooKeeperSessionOptions
   readonly #platform: ZooKeeperSessionOptions['platform']
-  readonly #opened = deferred<void>()
+  readonly #opened = Promise.withResolvers<void>()
   readonly #watches = new Watches<Watcher>()
   readonly #unsent = new Deque<Request>()
   readonly #inFlight = new Deque<Request>()

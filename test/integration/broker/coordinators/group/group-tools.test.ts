@@ -1,7 +1,7 @@
 // Test helpers, commands, console and metrics for consumer groups (KIP-848) and share groups.
 import { Consumer } from '@platformatic/kafka'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { deferred, type Uuid } from '../../../../../src/foundation/base/index.ts'
+import type { Uuid } from '../../../../../src/foundation/base/index.ts'
 import { apis } from '../../../../../src/foundation/protocol/index.ts'
 import { type BrokerOptions, startBroker, startCluster, type TestHelpers } from '../../../../../src/index.ts'
 import { type JobHandler, work } from '../../../../../src/queue.ts'
@@ -165,7 +165,7 @@ describe('a queue', () => {
     )
     await expect(broker.queue('workers', 'job')).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC' })
 
-    const [begun, gate] = [deferred<void>(), deferred<void>()]
+    const [begun, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const worker = await startWorker(broker, async ({ valueText }) => {
       if (valueText === 'bad') throw new Error('bad job')
       begun.resolve()
@@ -232,7 +232,7 @@ describe('a queue', () => {
     const groups = { workers: { 'share.record.lock.duration.ms': 20_000 } }
     const broker = await startBroker({ topics: ['jobs'], groups, clock: 'manual' })
     onTestFinished(() => broker.stop())
-    const gate = deferred<void>()
+    const gate = Promise.withResolvers<void>()
     const options = { bootstrapServers: broker.bootstrapServers, topic: 'jobs', group: 'workers', onError: () => {} }
     await broker.reset()
     await broker.produce('jobs', jobs('a'))

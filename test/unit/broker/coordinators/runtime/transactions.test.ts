@@ -6,7 +6,7 @@ import {
   type StateMachine,
   type TransactionalState,
 } from '../../../../../src/broker/coordinators/runtime/index.ts'
-import { deferred, type ProducerEpoch, type ProducerId } from '../../../../../src/foundation/base/index.ts'
+import type { ProducerEpoch, ProducerId } from '../../../../../src/foundation/base/index.ts'
 import { inlineOffload, ManualTime, MemoryStore, recordingLogger } from './support.ts'
 
 /** A list of words, all under one key. */
@@ -118,7 +118,7 @@ test('a marker, and a read that saw it, are answered only when the marker is com
 
 test.each(['marker', 'reload'])('a confirmation is asked for again if a %s came meanwhile', async (event) => {
   const { write, end, lead } = await start()
-  const late = deferred<Confirmation>()
+  const late = Promise.withResolvers<Confirmation>()
   const written = write(
     'a',
     vi.fn().mockReturnValueOnce(late.promise).mockResolvedValue({ ok: false, reason: 'ended' }),

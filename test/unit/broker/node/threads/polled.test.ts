@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest'
 import { Polled } from '../../../../../src/broker/node/threads/polled.ts'
-import { deferred } from '../../../../../src/foundation/base/index.ts'
 
 /** Each `tick` runs the pending timer, however late. */
 function setUp() {
@@ -9,7 +8,7 @@ function setUp() {
     pending = callback
     return { cancel: () => (pending = undefined) }
   }
-  const response = deferred<string>()
+  const response = Promise.withResolvers<string>()
   const call = vi.fn(() => response.promise)
   return { polled: new Polled({ set, defer: queueMicrotask }, call), call, response, tick: () => pending?.() }
 }

@@ -8,7 +8,7 @@ import {
   type AskController,
   BrokerLifecycle,
 } from '../../../../../src/control-plane/coordination/lifecycle/broker-lifecycle.ts'
-import { type BrokerEpoch, deferred, type Uuid } from '../../../../../src/foundation/base/index.ts'
+import type { BrokerEpoch, Uuid } from '../../../../../src/foundation/base/index.ts'
 import { silentLogger } from '../../../../../src/foundation/telemetry/index.ts'
 import { createSimulation } from '../../../../simulation/simulator/platform/index.ts'
 import { newRun } from '../support.ts'
@@ -85,7 +85,7 @@ describe('BrokerLifecycle', () => {
   })
 
   test('notices a stall of its event loop while a heartbeat is in flight, but takes a slow controller for none', async () => {
-    const [slow, stalled] = [deferred<unknown>(), deferred<unknown>()]
+    const [slow, stalled] = [Promise.withResolvers<unknown>(), Promise.withResolvers<unknown>()]
     const { simulation, lifecycle, delays } = setUp({ heartbeat: [slow.promise, stalled.promise, active] })
     await simulation.run(lifecycle.register(60_000))
     lifecycle.beginHeartbeats()
@@ -101,7 +101,7 @@ describe('BrokerLifecycle', () => {
   })
 
   test('holds a heartbeat until the data threads respond, and asks to be fenced while one hangs', async () => {
-    let hung = deferred<number[]>()
+    let hung = Promise.withResolvers<number[]>()
     const { simulation, lifecycle, heartbeats } = setUp({}, () => hung.promise)
     await simulation.run(lifecycle.register(60_000))
     lifecycle.beginHeartbeats()
@@ -109,7 +109,7 @@ describe('BrokerLifecycle', () => {
       await simulation.runFor(3 * intervalMs)
       expect(lifecycle.brokerState.waitsForThreads).toBe(true)
       hung.resolve(threads)
-      hung = deferred()
+      hung = Promise.withResolvers()
       await simulation.runFor(1)
       expect(lifecycle.brokerState.waitsForThreads).toBe(false)
     }

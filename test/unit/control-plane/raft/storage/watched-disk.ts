@@ -5,7 +5,6 @@ import {
   RaftStorage,
 } from '../../../../../src/control-plane/raft/index.ts'
 import type { QuorumState } from '../../../../../src/control-plane/raft/storage/quorum-state.ts'
-import { deferred } from '../../../../../src/foundation/base/index.ts'
 import { FileError } from '../../../../../src/foundation/platform/index.ts'
 import { ManualTime } from '../../../../support/fakes/manual-time.ts'
 import { membership } from './store-fixture.ts'
@@ -56,7 +55,7 @@ export class WatchedDisk {
 
   /** Delays all operations until the returned function is called. */
   stall(): () => Promise<unknown> {
-    const { promise, resolve } = deferred<void>()
+    const { promise, resolve } = Promise.withResolvers<void>()
     this.before = () => promise
     return () => {
       resolve()

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { deferred, type Offset } from '../../../../../src/foundation/base/index.ts'
+import type { Offset } from '../../../../../src/foundation/base/index.ts'
 import {
   BatchView,
   batchHeaderBytes,
@@ -855,7 +855,7 @@ test('a read that crosses a hole skips no segment when retention removes an earl
   await clean()
   await restart()
   expect((await contents(3))[0]).toBe('4:x=vvvv')
-  const disk = deferred<void>()
+  const disk = Promise.withResolvers<void>()
   const slow = vi.spyOn(Segment.prototype, 'read').mockImplementationOnce(async function (this: Segment, ...args) {
     slow.mockRestore()
     await disk.promise

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { deferred, type LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
+import type { LeaderEpoch } from '../../../../../src/foundation/base/index.ts'
 import { BatchView, buildBatch } from '../../../../../src/foundation/protocol/index.ts'
 import {
   type BatchSource,
@@ -121,7 +121,7 @@ describe('a damaged batch of a running log', () => {
 })
 
 test('a patch is dropped if the log is truncated and written again while it is fetched', async () => {
-  const fetched = deferred<void>()
+  const fetched = Promise.withResolvers<void>()
   sources = [(offset) => fetched.promise.then(() => peer(offset))]
   log.setHighWatermark(12)
   host.disk.flipBit(fileOf('log', 10), 3 * batchBytes + 100)

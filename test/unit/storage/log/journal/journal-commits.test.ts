@@ -1,6 +1,5 @@
 /** A journal alone, with logs and a disk whose pace the test sets. */
 import { describe, expect, test, vi } from 'vitest'
-import { deferred } from '../../../../../src/foundation/base/index.ts'
 import { createMemoryFiles } from '../../../../../src/foundation/platform/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
 import { StorageError } from '../../../../../src/storage/log/errors.ts'
@@ -42,7 +41,7 @@ function logOf(partition: number, { sizeBytes = 10, isDurable = true, isAwaited 
 
 /** The next call waits until the test settles the result. */
 function hold(call: ReturnType<typeof idle>) {
-  const held = deferred<void>()
+  const held = Promise.withResolvers<void>()
   call.mockReturnValueOnce(held.promise)
   return held
 }

@@ -1,6 +1,5 @@
 /** The choice of a log between an entry in the journal and its own segment, as the disk sees it. */
 import { describe, expect, test } from 'vitest'
-import { deferred } from '../../../../../src/foundation/base/index.ts'
 import { Metrics } from '../../../../../src/foundation/telemetry/index.ts'
 import {
   type LogManager,
@@ -446,7 +445,7 @@ test('a log that moved while it waited for a commit makes no entry in the journa
   for (let i = 0; i < 2; i++) await produce(log, other)
 
   // The commit of the other log hangs, so this one waits for the next.
-  const resumed = deferred<void>()
+  const resumed = Promise.withResolvers<void>()
   journalSync = resumed.promise
   await produce(other)
   await produce(log)

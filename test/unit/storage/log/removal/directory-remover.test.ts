@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { deferred, maxTimerMs } from '../../../../../src/foundation/base/index.ts'
+import { maxTimerMs } from '../../../../../src/foundation/base/index.ts'
 import { createMemoryFiles, replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { silentLogger as logger } from '../../../../../src/foundation/telemetry/index.ts'
 import { DamagedLogError, EpochMismatchError, StorageError } from '../../../../../src/storage/log/errors.ts'
@@ -95,7 +95,7 @@ test.each([
 test('files go four at a time, and a cancellation spares those that have not begun', async () => {
   const { remover, remove, pass, segments, time } = await folderWith([...'abcdef'])
   for (const count of [4, 8]) {
-    const removing = deferred<void>()
+    const removing = Promise.withResolvers<void>()
     remove.mockReturnValue(removing.promise)
     for (const delayMs of [10, 1000]) remover.removeLater(segments, delayMs)
     await pass(10)

@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { deferred, type LeaderEpoch, type Offset } from '../../../../../src/foundation/base/index.ts'
+import type { LeaderEpoch, Offset } from '../../../../../src/foundation/base/index.ts'
 import { replaceFile } from '../../../../../src/foundation/platform/index.ts'
 import { buildBatch } from '../../../../../src/foundation/protocol/index.ts'
 import {
@@ -331,7 +331,7 @@ describe('a read below the local start', () => {
   test('waits for the download, and fails after ten seconds without harm to the log', async () => {
     const { simulation, remote, run, openShortened } = node()
     const { log } = await openShortened()
-    const download = deferred<void>()
+    const download = Promise.withResolvers<void>()
     remote.download = download.promise
     await expect(run(read(log, 3))).rejects.toThrow(RemoteStorageError)
     const reading = read(log, 3)

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { deferred } from '../../../../../../src/foundation/base/index.ts'
 import { createRealPlatform, type Socket, type TlsIdentity } from '../../../../../../src/foundation/platform/index.ts'
 import { verificationFailure } from '../../../../../../src/foundation/platform/real/tls/tls-internals.ts'
 import { describeWithPeer } from '../../../../../support/processes/peers.ts'
@@ -16,7 +15,7 @@ const host = '127.0.0.1'
 
 async function startEcho(tls: () => TlsIdentity) {
   const accepted: Socket[] = []
-  const closed = deferred<Error | undefined>()
+  const closed = Promise.withResolvers<Error | undefined>()
   const listener = await network.listen({ host, port: 0, tls }, (socket) => {
     socket.start({
       onSecure: () => accepted.push(socket),
@@ -98,7 +97,7 @@ describeWithPeer('openssl', 'sockets with TLS', () => {
   })
 
   async function startPair() {
-    const accepted = deferred<Socket>()
+    const accepted = Promise.withResolvers<Socket>()
     const listener = await network.listen({ host, port: 0, tls: () => of.server }, (socket) => {
       socket.start({ onSecure: () => accepted.resolve(socket), onData() {}, onClose() {} })
     })
@@ -109,7 +108,11 @@ describeWithPeer('openssl', 'sockets with TLS', () => {
   }
 
   test.each([true, false])('discard() resets the connection (TLS: %s)', async (isSecure) => {
-    const [received, closed, closedHere] = [deferred<unknown>(), deferred<unknown>(), deferred<unknown>()]
+    const [received, closed, closedHere] = [
+      Promise.withResolvers<unknown>(),
+      Promise.withResolvers<unknown>(),
+      Promise.withResolvers<unknown>(),
+    ]
     const listener = await network.listen({ host, port: 0, ...(isSecure && { tls: () => of.server }) }, (socket) => {
       socket.start({ onData: () => socket.write([Buffer.from('pong')]), onClose: closed.resolve })
     })
@@ -203,7 +206,7 @@ describeWithPeer('openssl', 'sockets with TLS', () => {
   test('a write to a peer that does not read shows its progress, and is released by the close', async () => {
     const { writer } = await startPair()
     const bytes = Buffer.alloc(64 * 1024 * 1024)
-    const released = deferred<void>()
+    const released = Promise.withResolvers<void>()
     expect(writer.write([bytes], released.resolve)).toBe(false)
     await expect.poll(() => writer.queuedBytes, { timeout: 30_000 }).toBeLessThan(bytes.length)
     expect(writer.queuedBytes).toBeGreaterThan(bytes.length / 2)

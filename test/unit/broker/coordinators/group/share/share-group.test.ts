@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { deferred, zeroUuid } from '../../../../../../src/foundation/base/index.ts'
+import { zeroUuid } from '../../../../../../src/foundation/base/index.ts'
 import { World } from './world.ts'
 
 const fenced = { ok: false, reason: 'fenced-member-epoch' }
@@ -7,7 +7,7 @@ const fenced = { ok: false, reason: 'fenced-member-epoch' }
 describe('a share group heartbeat', () => {
   test('gets no partition before its state is stored, and is told to come back soon', async () => {
     const world = await World.start({ jobs: 2 })
-    const gate = deferred<void>()
+    const gate = Promise.withResolvers<void>()
     world.stateGate = gate.promise
     const a = world.member('a', ['jobs'])
     expect(await a.beat()).toMatchObject({ memberEpoch: 2, assignment: [], heartbeatIntervalMs: 100 })
@@ -182,7 +182,7 @@ describe('the offsets of a share group', () => {
 
   test('are reset before a member that joins meanwhile gets its partitions', async () => {
     const { world, topicId } = await stopped()
-    const gate = deferred<void>()
+    const gate = Promise.withResolvers<void>()
     world.stateGate = gate.promise
     const reset = world.shares.resetOffsets('g', [{ topicId, partition: 1, startOffset: 40 }])
     await world.time.settle()
@@ -221,7 +221,7 @@ describe('the offsets of a share group', () => {
 
   test('count as deleted with the group, although a member joins before the response', async () => {
     const { world } = await stopped()
-    const gate = deferred<void>()
+    const gate = Promise.withResolvers<void>()
     world.stateGate = gate.promise
     const deleted = world.coordinator.deleteGroups(['g'])
     await world.time.settle()
@@ -248,7 +248,7 @@ describe('the offsets of a share group', () => {
 
   test("survive a former coordinator's late deletion, also if the deletion was repeated since", async () => {
     const { world } = await stopped()
-    const gate = deferred<void>()
+    const gate = Promise.withResolvers<void>()
     world.stateGate = gate.promise
     void world.coordinator.deleteGroups(['g'])
     await world.time.settle()
