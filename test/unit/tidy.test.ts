@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { retiredWords } from '../support/tidy/retired-words.ts'
 import { readSourceFiles, type SourceFile, sourceFile } from '../support/tidy/source-files.ts'
 import {
   benchImports,
@@ -40,6 +41,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'files are removed through one guard': removals,
   'replicas have one owner, and records one way out': owners,
   'one function puts values into suggested commands': suggestedCommands,
+  'no name has a retired word': retiredWords,
   'no file is too long': longFiles,
   'no file is dead': deadFiles,
   'nothing is left from debugging': leftovers,
@@ -305,6 +307,19 @@ describe('the rules', () => {
       'suggested`rookery groups delete ${id}`',
       '`See rookery groups. ${id}`',
     ])
+  })
+
+  test('catch a retired word in a name, but not in text or in its proper meaning', () => {
+    expectCaught(retiredWords, 'src/broker/replication/a.ts', [
+      'const lastAnswer = 1',
+      'class A { #onFault() {} }',
+      'interface ReplicaProbe {}',
+      'class SpreadLeaders {}',
+      'function a(folder: string) {}',
+      'const text = `${keptRecords}`',
+    ])
+    expectAllowed(retiredWords, 'src/broker/replication/a.ts', ["const a = 'no answer'", 'const byDefault = 1'])
+    expectAllowed(retiredWords, 'src/storage/log/a.ts', ['const isDiskFault = 1', 'log({ folders: paths })'])
   })
 
   test('catch what is left from debugging', () => {

@@ -17,7 +17,7 @@ export class ProcessWatch {
   readonly #metrics = new Metrics()
   readonly #collections: PerformanceObserver
   #maxOpenFiles: number | undefined
-  readonly #delayProbe: Timer
+  readonly #delayTimer: Timer
 
   constructor(platform: Platform) {
     this.#platform = platform
@@ -31,7 +31,7 @@ export class ProcessWatch {
       }
     })
     this.#collections.observe({ entryTypes: ['gc'] })
-    this.#delayProbe = measureLoopDelay(platform, this.#metrics)
+    this.#delayTimer = measureLoopDelay(platform, this.#metrics)
   }
 
   /** Values that come from Linux's /proc are missing on other systems. */
@@ -69,7 +69,7 @@ export class ProcessWatch {
   }
 
   stop(): void {
-    this.#delayProbe.cancel()
+    this.#delayTimer.cancel()
     this.#collections.disconnect()
   }
 }

@@ -44,8 +44,8 @@ function groupCounts<Name extends GroupType | GroupState>(
 }
 
 function minFetchRate({ readings }: Scrape): number | undefined {
-  const fetchers = readings.get('ReplicaFetches')
-  return fetchers && Math.min(...fetchers.map(({ perSecond }) => perSecond))
+  const links = readings.get('ReplicaFetches')
+  return links && Math.min(...links.map(({ perSecond }) => perSecond))
 }
 
 export const topicMetrics: Sections = {
