@@ -41,7 +41,7 @@ export class LeaderJudge {
     warn: (fields, message) => this.#onLine(fields, message),
   }
 
-  onError(fault: JudgedFault, nodeIds: readonly number[]): void {
+  onFault(fault: JudgedFault, nodeIds: readonly number[]): void {
     for (const id of nodeIds) this.#faults.set(id, fault)
   }
 

@@ -229,7 +229,7 @@ class FailoverRun {
   }
 
   #noteFault(fault: JudgedFault, victims: readonly Server[]): void {
-    this.#judge.onError(
+    this.#judge.onFault(
       fault,
       victims.map((server) => this.#site.servers.indexOf(server) + 1),
     )

@@ -98,7 +98,7 @@ export class Bench {
     if (effects.records.length > 0 && this.refusal !== undefined) {
       for (const { ticket } of effects.responses) this.#answer(ticket, { ok: false, reason: this.refusal })
       const undone = effects.onRefused?.(this.refusal, this.now)
-      if (undone !== undefined) this.apply({ records: [], answers: [], timers: [], ...undone } as unknown as Effects)
+      if (undone !== undefined) this.apply({ records: [], responses: [], timers: [], ...undone } as unknown as Effects)
       return
     }
     for (const record of effects.records) {

@@ -14,7 +14,7 @@ test('an offset beyond the end of the log cannot be cancelled, because its later
   const parts = {
     platform,
     ruleTime: platform,
-    probe: new ShareMetrics(new Metrics()),
+    shareMetrics: new ShareMetrics(new Metrics()),
     brokers: { image: () => emptyImage },
     replicas: { leads: () => true },
     groupSettings: () => ({ shareRecordLockDurationMs: 30_000, shareDeliveryCountLimit: 5 }),

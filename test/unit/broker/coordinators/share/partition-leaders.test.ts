@@ -28,7 +28,7 @@ async function setUp() {
     platform,
     ruleTime: platform,
     states,
-    probe: new ShareMetrics(new Metrics()),
+    shareMetrics: new ShareMetrics(new Metrics()),
     brokers: { image: () => ({ topics: { byId: () => ({ name: 'jobs', partitions: [replica] }) } }) },
     replicas: { led: () => replica, leads: () => true },
     groupSettings: () => ({ shareDeliveryCountLimit: 5 }),

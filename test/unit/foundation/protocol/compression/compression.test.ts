@@ -159,5 +159,5 @@ test('a worker finds the task by its name', async () => {
 
 test('a zstd frame that asks for too large a window is corrupt, and no lack of memory', () => {
   const bytes = Buffer.from('28b52ffd009009000078', 'hex')
-  expect(recodeTask.run({ bytes, from: 'zstd', to: 'none', maxBytes: 100 })).toMatchObject({ fault: 'corrupt' })
+  expect(recodeTask.run({ bytes, from: 'zstd', to: 'none', maxBytes: 100 })).toMatchObject({ problem: 'corrupt' })
 })

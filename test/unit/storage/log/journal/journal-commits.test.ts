@@ -65,7 +65,7 @@ async function closedJournal(share?: { index: number; count: number }) {
   const [logger, probe] = [recordingLogger(), new LogMetrics(new Metrics())]
   let draws = 0
   const platform = { files, clock: time, timers: time, random: { int: () => 1000 * draws++ } }
-  const environment = { platform, logger, probe, journalLimits, share, scheduler: { watch } }
+  const environment = { platform, logger, metrics: probe, journalLimits, share, scheduler: { watch } }
   const journal = new Journal(environment as never, directory, host as never)
   const pass = async (seconds = 0) => {
     for (let second = 0; second <= seconds; second++) {

@@ -28,7 +28,7 @@ test('the next candidate is asked while the first is silent, and none after an a
   expect(asked).toEqual([0])
   losePatience()
   answers[1]!.resolve('second')
-  expect(await result).toEqual({ candidate: 1, answer: 'second' })
+  expect(await result).toEqual({ candidate: 1, response: 'second' })
   answers[0]!.reject(new KafkaClientError('late'))
   await turn()
   expect([asked, pending.size]).toEqual([[0, 1], 0])
@@ -41,7 +41,7 @@ test('if all have connection faults, these are the result', async () => {
     answers[index]!.reject(fault)
     await turn()
   }
-  expect(await result).toEqual({ faults })
+  expect(await result).toEqual({ errors: faults })
 })
 
 test('another error counts only if the candidates before it fail too', async () => {
@@ -52,7 +52,7 @@ test('another error counts only if the candidates before it fail too', async () 
     await turn()
     if (isFirstAlive) answers[0]!.resolve('slow')
     else answers[0]!.reject(new KafkaClientError('dead'))
-    if (isFirstAlive) expect(await result).toEqual({ candidate: 0, answer: 'slow' })
+    if (isFirstAlive) expect(await result).toEqual({ candidate: 0, response: 'slow' })
     else await expect(result).rejects.toThrow('wrong certificate')
     expect(asked).toEqual([0, 1])
   }
