@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { UsageError } from './errors.ts'
 
 /** Comment lines of settings files and lists of users. A line that continues a value is not one. */
@@ -16,7 +17,7 @@ const strayCharacters = /[\0\ufffd]/g
 export function decodeTextFile(bytes: Uint8Array, comments?: RegExp): string {
   const text = new TextDecoder().decode(bytes)
   // The search for comments is slow on a long line, such as a minified schema.
-  if (text.search(strayCharacters) < 0) return text
+  if (isUtf8(bytes) && !bytes.includes(0)) return text
   const checked = comments ? text.replace(comments, (comment) => comment.replace(strayCharacters, '?')) : text
   const position = checked.search(strayCharacters)
   if (position < 0) return checked

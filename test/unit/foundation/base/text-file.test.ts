@@ -18,6 +18,11 @@ test.each([
   expect(() => decodeTextFile(bytes, commentLines)).toThrow('line 1 is not UTF-8: save the file as UTF-8')
 })
 
+test('keeps a replacement character that a UTF-8 file really has', () => {
+  const schema = '{"type":"string","doc":"K\ufffdln"}'
+  expect(decodeTextFile(Buffer.from(schema))).toBe(schema)
+})
+
 test('a stray byte is harmless only in a comment', () => {
   expect(decodeTextFile(Buffer.concat([latin1(' # für\r\n'), Buffer.from(text)]), commentLines)).toBe(
     ` # f?r\r\n${text}`,
