@@ -61,9 +61,11 @@ export function parseTextLine(line: Buffer, location: string, format: LineFormat
 
 const csvSeparators: ReadonlySet<string> = new Set([',', ';', '\t'])
 
-/** True if the part begins with a quote that it never closes. CSV doubles a quote inside a cell. */
+/** True if the part begins with a quote that it never closes. CSV doubles a quote inside a cell, and JSON escapes it. */
 function isOpenQuote(part: Buffer): boolean {
-  return part[0] === 0x22 && !part.toString('latin1', 1).replaceAll('""', '').includes('"')
+  if (part[0] !== 0x22) return false
+  const rest = part.toString('latin1', 1)
+  return !rest.replaceAll('""', '').includes('"') && !rest.endsWith('\\""')
 }
 
 /**
