@@ -367,6 +367,15 @@ describe('a tracked job', () => {
   })
 })
 
+test('queues clear finds no failed jobs of a group that has had no worker yet', async () => {
+  const { open, command } = await setUp()
+  await open()
+  expect(await command('queues clear workers failed --topic jobs --execute')).toMatchObject({
+    code: 0,
+    stdout: 'Cleared 0 failed jobs of jobs\n',
+  })
+})
+
 test('topics delete-records refuses the unfinished jobs of a queue, and queues clear previews and ends them', async () => {
   const { open, work, queued, command } = await setUp()
   const queue = await open()
