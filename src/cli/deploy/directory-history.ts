@@ -20,11 +20,11 @@ export function readHistory(directory: string): DirectoryHistory {
   const isBefore = (note: DeployNote): boolean => {
     return results.getOrInsertComputed(note.id, () => isCheckoutBefore(directory, note))
   }
-  const path = { place: `${hostname()}:${realpathSync(directory)}`, revisions: revisionsOf(directory), isBefore }
+  const checkout = { place: `${hostname()}:${realpathSync(directory)}`, revisions: revisionsOf(directory), isBefore }
   try {
-    return { ...path, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
+    return { ...checkout, deployIds: historyText(directory).match(/^[\da-f-]{36}/gm) ?? [] }
   } catch (error) {
-    return { ...path, deployIds: [], readProblem: messageOf(error) }
+    return { ...checkout, deployIds: [], readProblem: messageOf(error) }
   }
 }
 

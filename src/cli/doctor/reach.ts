@@ -161,7 +161,7 @@ async function reach(address: Address, target: Target, timeoutMs: number): Promi
       connection.close()
     }
   } catch (error) {
-    return { address, ips, lookUpMs, certificate, error: error, clusterId: null }
+    return { address, ips, lookUpMs, certificate, error, clusterId: null }
   }
 }
 

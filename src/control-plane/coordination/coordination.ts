@@ -41,7 +41,7 @@ export interface Coordination {
   readonly outage: Outage | undefined
   /**
    * Called in order with each change; `image` is `newImage` by then, and `delta.base` the image before. Listeners are
-   * added before `start`. One that throws is an error.
+   * added before `start`. An exception in one is fatal.
    */
   onMetadata(listener: MetadataListener): void
   /**

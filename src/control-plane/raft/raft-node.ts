@@ -238,7 +238,7 @@ export class RaftNode {
     this.#snapshotListeners.push(listener)
   }
 
-  /** From now on, a sole voter waits for room on a full disk. Before this call, a full disk is an error. */
+  /** From now on, a sole voter waits for room on a full disk. Before this call, a full disk is fatal. */
   waitForRoom(): void {
     this.#mayWaitForRoom = true
   }
@@ -251,7 +251,7 @@ export class RaftNode {
     this.#fullDiskListeners.push(listener)
   }
 
-  /** From now on, a write that lacks disk space or a file descriptor is an error. */
+  /** From now on, a write that lacks disk space or a file descriptor is fatal. */
   stopWaiting(): void {
     this.#storage.stopWaiting()
   }

@@ -18,7 +18,7 @@
  *   shortage-watch.ts    logs a shortage and closes stalled peers
  *   memory-budget.ts     bytes counted against a limit
  *   scheduling/          `LoopScheduler`: shares the event loop's time among clients, and reports their use
- *   metrics.ts           metrics
+ *   metrics.ts           measures listeners and the phases of requests
  *   kafka-client.ts      `KafkaClient`: an outbound connection
  *   client-authentication.ts  its SASL login
  *

@@ -41,7 +41,7 @@ export function writeInTurns<T, R>(
 
 /**
  * Like `inTurns` or `writeInTurns`, for the inner lists of `groups`, such as the partitions of topics. Nested calls of those would
- * begin 500 times 500 elements in one turn. The result has the results of each group.
+ * begin 500 times 500 elements in one turn. Resolves with a list of results for each group.
  */
 export async function groupsInTurns<G, T, R>(
   turns: typeof inTurns,

@@ -212,7 +212,7 @@ export class Leadership {
     if (isLeader && this.inSync.shrink(log.logEndOffset, nowMs, maxLagMs)) this.#leader.requestIsr(this.inSync)
   }
 
-  /** The controller's result to `wanted`. */
+  /** The controller's decision on `wanted`. */
   onIsrResult(wanted: WantedIsr, result: IsrResult): void {
     this.inSync.onResponse(wanted, result)
     this.maybeCommit()

@@ -51,7 +51,7 @@ export function replicaCalls(
     ...pushCalls(replicas, arena),
     appendAll(sent) {
       const account = new ThreadAccount(clock)
-      const appended = account.time(() => replicas.appendAll({ ...receivedAppends(sent, theirs), account: account }))
+      const appended = account.time(() => replicas.appendAll({ ...receivedAppends(sent, theirs), account }))
       return appended.then((outcomes) => account.attachTo(sentOutcomes(outcomes)))
     },
     append: (request) => replicas.append({ ...request, records: asBuffer(request.records) }),

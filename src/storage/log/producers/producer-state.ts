@@ -64,7 +64,7 @@ export class ProducerState implements HeldProducers {
   /** The newest producer has appended again since its arrival was stored. */
   #isArrivalOutdated = false
 
-  /** For `stateRecordCount`, see `HeldProducers`. */
+  /** For `keptCount`, see `HeldProducers`. */
   constructor(memory: ProducerMemory, keptCount = 0) {
     this.#memory = memory
     this.number = memory.nextNumber()
