@@ -16,7 +16,7 @@ const files = new Map([
 
 const ownPath = fileURLToPath(import.meta.url)
 const isCheckout = ownPath.endsWith('.ts')
-const directory = join(dirname(ownPath), isCheckout ? 'page' : '.')
+const directory = join(dirname(ownPath), isCheckout ? 'page' : '../console')
 
 /** The script of a checkout, which has no build step. */
 let bundled: Promise<string> | undefined
