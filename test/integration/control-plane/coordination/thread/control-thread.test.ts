@@ -189,9 +189,9 @@ describe('what comes from a thread', () => {
     threads.tell('state', { leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
     expect(quorum.state).toEqual({ leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
     const error = { name: 'RaftStorageError', message: 'Damaged', stack: undefined, fields: {}, cause: undefined }
-    threads.tell('fault', error)
+    threads.tell('onError', error)
     threads.tell('state', { leaderId: localId, term: 4, isActive: true, waitsForRoom: false })
-    threads.tell('fault', error)
+    threads.tell('onError', error)
     expect(quorum.state).toEqual({ leaderId: null, term: 3, isActive: false, waitsForRoom: false })
     expect(faults.map(({ message }) => message)).toEqual(['Damaged'])
     expect(changes).toBe(1)
