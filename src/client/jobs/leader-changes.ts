@@ -1,6 +1,6 @@
 /** Asks the leader of a schedule topic for changes of jobs. `foundation/jobs/job-changes.ts` lists them. */
 import { chunksOf, RookeryError, type TopicPartition } from '../../foundation/base/index.ts'
-import type { ChangeKind, ChangeOutcome } from '../../foundation/jobs/index.ts'
+import { type ChangeKind, type ChangeOutcome, changeLimits } from '../../foundation/jobs/index.ts'
 import { nextTurn } from '../../foundation/platform/index.ts'
 import {
   apis,
@@ -43,7 +43,6 @@ interface Asked {
   readonly response: PromiseWithResolvers<Changed>
 }
 
-const changesPerRequest = 500
 /** What the broker of each connection has said that it serves. */
 const served = new WeakMap<BrokerConnection, Readonly<Record<Ability, boolean>>>()
 
@@ -73,7 +72,7 @@ export class LeaderChanges {
 
   async #sendAll(): Promise<void> {
     await nextTurn(this.#cluster.platform.timers)
-    for (const asked of chunksOf(this.#asked.splice(0), changesPerRequest)) {
+    for (const asked of chunksOf(this.#asked.splice(0), changeLimits.changes)) {
       this.#send(asked).catch((error: unknown) => {
         for (const { response } of asked) response.reject(error)
       })

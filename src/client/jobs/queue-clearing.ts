@@ -67,7 +67,7 @@ type Ranges = ClearJobsRequest['ranges']
 const offsetsPerStep = 5000
 const maxConcurrentPartitions = 8
 /** The pending jobs whose removals are under way at a time. */
-const pendingPerStep = 2000
+const pendingPerStep = changeLimits.changes
 /** Offsets are counted with those of open transactions, behind which a job may lie that was added before the call. */
 const readUncommitted = 0
 

@@ -1,13 +1,16 @@
 /** Reads the jobs that `clear` has ended, so that its caller can free their ids without downloading them. */
-import { jobHeaders, jobWithOptionsIn, maxJobIdBytes } from '../../../foundation/jobs/index.ts'
+import { changeLimits, jobHeaders, jobWithOptionsIn, maxJobIdBytes } from '../../../foundation/jobs/index.ts'
 import type { ClearJobsResponse, KafkaRecord } from '../../../foundation/protocol/index.ts'
 import { BatchReader, headerOf, type ReaderParts } from './job-stats.ts'
 import type { Offsets } from './offset-window.ts'
 
 export type ClearedJobs = Pick<ClearJobsResponse, 'nextRanges' | 'plainCount' | 'jobs'>
 
-/** The limits of one step. It ends with the batch in which it reaches one. */
-const stepLimits = { bytes: 16 * 1024 * 1024, jobs: 5000, ranges: 5000 }
+/**
+ * The limits of one step. It ends with the batch in which it reaches one. With more jobs than one request frees, the leader and
+ * the caller would hold all of them at once, and spend the time on garbage.
+ */
+const stepLimits = { bytes: 16 * 1024 * 1024, jobs: changeLimits.changes, ranges: 5000 }
 
 /** The first part of `ranges`, with its jobs. It ends before an open transaction, whose records may turn out to be none. */
 export async function readClearedJobs(
