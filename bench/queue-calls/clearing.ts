@@ -1,4 +1,7 @@
 /** Clears a queue of tracked, unique jobs in each state and one of plain jobs, and does the same with BullMQ's `clean` if that is installed. */
+import { Cluster } from '../../src/client/engine/index.ts'
+import { askLeaders } from '../../src/client/jobs/index.ts'
+import { createRealPlatform } from '../../src/foundation/platform/index.ts'
 import { openQueue, work } from '../../src/queue.ts'
 import { until } from '../../test/support/condition.ts'
 import { rookeryMain, runProgram } from '../../test/support/processes/programs.ts'
@@ -35,6 +38,17 @@ export async function fillToClear(bootstrapServers: string, topic: ClearedQueue,
   const options = topic === 'plain' ? {} : { unique: { for: '24h' }, delay: state === 'scheduled' ? dayMs : 0 }
   await inParts(jobCount, (ids) => queue.addMany(ids.map((id) => ({ value, id, ...options }))))
   await until(async () => (await queue.counts())[state]! >= jobCount, `all jobs are ${state}`, timeoutMs)
+  if (topic === 'waiting') await untilDelivered(bootstrapServers, topic)
+}
+
+/** A job counts as waiting while it is still on its way to the queue. Its delivery would be measured as a part of `clear`. */
+async function untilDelivered(bootstrapServers: string, topic: string): Promise<void> {
+  using stack = new DisposableStack()
+  const cluster = await Cluster.connect({ platform: createRealPlatform(), bootstrapServers, timeoutMs })
+  stack.defer(() => cluster.close())
+  const schedule = [{ topic: `${topic}.scheduled`, partition: 0 }]
+  const isEmpty = async () => (await askLeaders(cluster, topic, schedule, 0))[0]?.jobs?.scheduled === 0
+  await until(isEmpty, 'all jobs are in the queue', timeoutMs)
 }
 
 /** Undefined unless `scripts/install-rivals.sh` has installed Redis and BullMQ. Redis syncs each write. */
