@@ -27,6 +27,7 @@ const foundSeeds: readonly string[] = [
   '--job-ids --from 16400255',
   '--job-ids --from 16400276',
   '--job-ids --from 16400300',
+  '--job-ids --from 17700156',
   '--jobs --from 17000058',
   '--swarm --from 13660301',
   '--swarm --from 13710150',

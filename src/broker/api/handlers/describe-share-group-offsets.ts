@@ -153,8 +153,10 @@ async function findDeletions(
     const topic = known.byName(topicName)
     if (topic === undefined || !permissions.authorize('describe', 'topic', topicName)) continue
     const { topicId } = topic
+    // A replaced coordinator would know of no deletion, and the next worker would run the finished jobs again.
     const summaries = await services.share.state.summaries(
       topic.partitions.map(({ partition }) => ({ groupId, topicId, partition })),
+      { mustBeCurrent: true },
     )
     const partitions = summaries.map((summary, partitionIndex) => ({
       ...{ partitionIndex, startOffset: -1, leaderEpoch: 0 },

@@ -35,7 +35,10 @@ export interface ShareStateAdmin {
     partitions: readonly (SharePartitionKey & { readonly stateEpoch: number; readonly startOffset: Offset | -1 })[],
   ): Promise<readonly ShareStateResult[]>
   delete(partitions: readonly SharePartitionKey[]): Promise<readonly ShareStateResult[]>
-  summaries(partitions: readonly SharePartitionKey[]): Promise<readonly ShareStateResult<ShareStateSummary>[]>
+  summaries(
+    partitions: readonly SharePartitionKey[],
+    options?: { readonly mustBeCurrent: boolean },
+  ): Promise<readonly ShareStateResult<ShareStateSummary>[]>
 }
 
 /** A group has finished the records of a partition below this offset. */

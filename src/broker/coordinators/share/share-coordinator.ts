@@ -69,7 +69,7 @@ export class ShareCoordinator {
         return { records, responses: [respond(ticket, result)] }
       },
       // Summaries are shown. A leader that keeps its state because of an old one is fenced at its next write.
-      () => call === 'summary',
+      () => call === 'summary' && !(given as StateInput<'summary'>).mustBeCurrent,
     )
     return ran.ok ? ran.value : refused(errorsOfFailures[ran.reason])
   }
