@@ -24,7 +24,7 @@ export interface AddedJob extends Call {
   leftMs: number
   /** Set if it is among the committed records of the queue. */
   queuedMs?: number
-  readonly runs: { readonly attempt: number; readonly startMs: number; endMs: number }[]
+  readonly runs: (Call & { readonly attempt: number; readonly worker: { isKilled: boolean } })[]
 }
 
 /** All that has happened to one id. */
@@ -139,6 +139,12 @@ function judgeCancels({ jobs, cancels }: IdHistory, fail: Fail): void {
   }
 }
 
+/** The manual's one exception: a failed job runs again if its worker dies before the acknowledgement. */
+function isRerun({ runs }: AddedJob, { status }: IdHistory['reads'][number]): boolean {
+  const last = runs.filter(({ attempt }) => status?.state === 'failed' && attempt === status.attempt)
+  return last.slice(0, -1).some(({ worker }) => worker.isKilled)
+}
+
 function judgeStates({ jobs, reads, cancels, trackMs }: IdHistory, fail: Fail): void {
   const job = jobs[0]!
   const expiryMs = (job.queuedMs ?? job.startMs) + trackMs!
@@ -153,7 +159,7 @@ function judgeStates({ jobs, reads, cancels, trackMs }: IdHistory, fail: Fail): 
     }
     if (job.queuedMs !== undefined && cancels.length === 0 && startMs > expiryMs + maxExpiryLagMs)
       fail('states expire', said)
-    const earlier = reads.find((other) => other.endMs <= startMs && isFinal(other.status))
+    const earlier = reads.find((other) => other.endMs <= startMs && isFinal(other.status) && !isRerun(job, other))
     if (earlier !== undefined && !isFinal(status))
       fail('a finished job stays finished', `${said}, after ${earlier.status!.state}`)
     if (status.attempt === 0 && !isFinal(status) && job.runs.some((run) => run.startMs < startMs)) {
