@@ -25,6 +25,7 @@ export const benchParts = {
   headline: headlineTable(rates),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
+  'long-rates': publishedRates(brokerRows(stored('throughput-long')), () => true),
   jobs: publishedJobTables(stored('jobs').filter(({ system }) => !system.startsWith('Rookery before'))),
   start: publishedTable(
     only('start', ['dist: startBroker() after import', 'dist: resident memory of rookery start, idle']),

@@ -28,7 +28,7 @@ export function generatedFiles(): Record<string, string> {
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'README.md': measured('headline', 'failover'),
-  'bench/README.md': measured('more-rates', 'clients', 'all-start'),
+  'bench/README.md': measured('more-rates', 'long-rates', 'clients', 'all-start'),
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
     'security-options': members('Option', 'security-options.ts', 'SecurityOptions'),
