@@ -66,8 +66,6 @@ type Ranges = ClearJobsRequest['ranges']
 /** The offsets of one step in a partition that no group has read. */
 const offsetsPerStep = 5000
 const maxConcurrentPartitions = 8
-/** The pending jobs whose removals are under way at a time. */
-const pendingPerStep = changeLimits.changes
 /** Offsets are counted with those of open transactions, behind which a job may lie that was added before the call. */
 const readUncommitted = 0
 
@@ -228,8 +226,7 @@ class Clearing {
     for (;;) {
       const { offsets } = await changes.ask({ ...list, seenOffset, seenMs })
       if (offsets.length === 0) return
-      for (let first = 0; first < offsets.length; first += pendingPerStep) {
-        const step = offsets.slice(first, first + pendingPerStep)
+      for (const step of chunksOf(offsets, changeLimits.changes)) {
         const changed = await Promise.all(step.map((offset) => changes.ask({ kind: 'clear', jobs: [{ offset }] })))
         this.#count += changed.filter(({ outcomes }) => outcomes[0] === 'cancelled').length
       }
