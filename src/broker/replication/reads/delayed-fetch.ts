@@ -29,7 +29,7 @@ export class DelayedFetch implements PartitionWatcher {
   #isCheckDue: boolean = false
   #hasEnded: boolean = false
 
-  /** Calls `onEnd` once. `missingBytes` is min_bytes minus the size of the last read, 1 or more. */
+  /** Calls `onEnd` once. `missingBytes` is what the last read lacked for min_bytes, 1 or more. */
   constructor(
     timers: Timers,
     watched: readonly WatchedPartition[],

@@ -2,7 +2,7 @@ import type { FetchRequest } from '../service.ts'
 import { DelayedFetch } from './delayed-fetch.ts'
 import { FetchAttempt, type ReadSources } from './fetch-attempt.ts'
 
-export type PartRead = Pick<FetchAttempt, 'partitions' | 'sizeBytes' | 'mustRespond'> & {
+export type PartRead = Pick<FetchAttempt, 'partitions' | 'sizeBytes' | 'unreadBytes' | 'mustRespond'> & {
   /** A partition waits for a download from tiered storage. */
   readonly isDownloading?: boolean | undefined
 }

@@ -78,7 +78,7 @@ export function receivedFetch({ reader, topics }: SentFetch, watches: ServedWatc
 
 /** Copies the records into `piece`, which lies in the arena. Without one they go into the message. */
 export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
-  const { sizeBytes, mustRespond, isDownloading } = read
+  const { sizeBytes, unreadBytes, mustRespond, isDownloading } = read
   const target = piece ?? (sizeBytes === 0 ? undefined : Buffer.allocUnsafeSlow(sizeBytes))
   const numbers: number[] = []
   let rare: Map<number, Rare> | undefined
@@ -93,14 +93,14 @@ export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
     if (fetched.sizeBytes > 0) filled = copyChunks(fetched.chunks, target!, filled)
   }
   const records = piece?.byteOffset ?? target ?? 0
-  return { sizeBytes, mustRespond, isDownloading, numbers, rare, records }
+  return { sizeBytes, unreadBytes, mustRespond, isDownloading, numbers, rare, records }
 }
 
 const served = { ok: true } as const
 const noChunks: readonly Buffer[] = []
 
 export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead {
-  const { numbers, rare, records, sizeBytes: allBytes, mustRespond, isDownloading } = sent
+  const { numbers, rare, records, sizeBytes: allBytes, unreadBytes, mustRespond, isDownloading } = sent
   const bytes = typeof records === 'number' ? Buffer.from(arena, records, allBytes) : asBuffer(records)
   const partitions: FetchedPartition[] = []
   for (let at = 0, position = 0; at < numbers.length; at += 5) {
@@ -120,5 +120,5 @@ export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead
     })
     position += sizeBytes
   }
-  return { partitions, sizeBytes: allBytes, mustRespond, isDownloading }
+  return { partitions, sizeBytes: allBytes, unreadBytes, mustRespond, isDownloading }
 }

@@ -59,6 +59,7 @@ function merged(
     partitions,
     // The bytes that were cut count too, or a full response could wait for more.
     sizeBytes: reads.reduce((sum, read) => sum + read.sizeBytes, 0),
+    unreadBytes: reads.reduce((sum, read) => sum + read.unreadBytes, 0),
     mustRespond: reads.some((read) => read.mustRespond),
     isDownloading: reads.some((read) => read.isDownloading),
   }

@@ -9,9 +9,13 @@ test('a fetch across threads keeps its limit, in the order of the request', asyn
   const sizeBytes = 3 * batch.length
   const parts = [0, 1].map((index) => {
     const partitions = [{ outcome: { ok: true }, chunks: [batch, batch, batch], sizeBytes }]
-    return { part: { read: async () => ({ partitions, sizeBytes, mustRespond: false }), close() {} }, indexes: [index] }
+    return {
+      part: { read: async () => ({ partitions, sizeBytes, unreadBytes: 7, mustRespond: false }), close() {} },
+      indexes: [index],
+    }
   })
   const request = { partitions: parts.map(() => ({ maxBytes: sizeBytes })), minBytes: 1 }
   const answer = await joinParts(request as never, parts as never).read(4 * batch.length)
   expect(answer.partitions.map((each) => each.sizeBytes / batch.length)).toEqual([3, 1])
+  expect(answer.unreadBytes).toBe(14)
 })
