@@ -74,6 +74,12 @@ class HostedNode {
     return { controllerId, index: image?.index }
   }
 
+  /** Undefined on a node that is no controller. */
+  async controlMetric(name: string): Promise<unknown> {
+    const { instruments } = await this.running
+    return (await instruments.control?.measure())?.get(name)
+  }
+
   /** Null if this node has no replica of the partition. */
   log(topic: string, partition: number): object | null {
     const log = this.#parts?.logs.get(topic, partition)
@@ -95,7 +101,7 @@ async function handle(call: Call): Promise<unknown> {
     case 'quorum':
       return await node?.quorum()
     case 'metric':
-      return (await node?.running)?.metrics.snapshot()[call.name]
+      return await node?.controlMetric(call.name)
     case 'log':
       return node?.log(call.topic, call.partition)
     case 'keyPair':
