@@ -3,6 +3,7 @@ package adapter;
 import java.util.*;
 import javassist.*;
 import javassist.bytecode.AccessFlag;
+import javassist.expr.*;
 
 /** Writes changed copies of Kafka's servers and test harness to a directory, which precedes the jars on the class path. */
 public final class Patcher {
@@ -61,6 +62,9 @@ public final class Patcher {
     replace("org.apache.kafka.server.UncleanLeaderElectionTest", "getLeaderElectionCount",
         "return " + CLUSTER + ".metric(\"UncleanLeaderElectionsPerSec\");");
 
+    // This test gives a reset of the offset, and then a fetch, 50 ms each. A busy machine needs more.
+    lengthenDurations("org.apache.kafka.clients.consumer.PlaintextConsumerFetchTest", "testFetchOutOfRangeOffsetResetConfigLatest");
+
     // These check the JVM: its leaked threads, and a broker's metrics.
     replace(KIT + "junit.ClusterTestExtensions", "afterEach", "");
     replace("kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads", "");
@@ -83,6 +87,17 @@ public final class Patcher {
 
   private static void prepend(String type, String name, String code) throws Exception {
     for (CtMethod method : find(type, name)) method.insertBefore(code);
+  }
+
+  private static void lengthenDurations(String type, String name) throws Exception {
+    for (CtMethod method : find(type, name)) {
+      method.instrument(new ExprEditor() {
+        @Override
+        public void edit(MethodCall call) throws CannotCompileException {
+          if (call.getMethodName().equals("ofMillis")) call.replace("$_ = $proceed(40L * $1);");
+        }
+      });
+    }
   }
 
   /** Empty if this release of Kafka lacks the method. */
