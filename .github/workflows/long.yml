@@ -7,7 +7,7 @@ on:
   workflow_dispatch:
     inputs:
       minutes:
-        description: Time budget in minutes, at most 270
+        description: Time budget in minutes, at most 210
         type: number
         default: 180
 

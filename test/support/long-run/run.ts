@@ -8,8 +8,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, r
 import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '../../..')
-/** A step that takes longer hangs. The floods need about 20 minutes of processor time, and may get half a core. */
-export const maxStepMs = 60 * 60_000
+/** A step that takes longer hangs. The floods and the careless years take up to 45 minutes alone, and may get half a core. */
+export const maxStepMs = 120 * 60_000
 
 export interface Step {
   readonly name: string

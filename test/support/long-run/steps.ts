@@ -63,7 +63,7 @@ const threadedFiles = testFilesMatching([
 
 /** These start first, so that no job is still busy with one of them when the others have ended. */
 const slowestFile =
-  /\/(?:floods|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|deploy|comparison-guide)\.|\/upstream\//
+  /\/(?:careless-years|floods|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|deploy|comparison-guide)\.|\/upstream\//
 
 /**
  * These search for something, so they run at night and don't stop a release. The planted bugs ask whether the seeds would still
