@@ -8,7 +8,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, r
 import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '../../..')
-/** A step that takes longer hangs. The floods and the careless years take up to 45 minutes alone, and may get half a core. */
+/** A step that takes longer hangs. The careless years take 45 minutes alone, and may get half a core. */
 export const maxStepMs = 120 * 60_000
 
 export interface Step {
