@@ -15,6 +15,8 @@ const simulateMain = 'test/simulation/main.ts'
 const simulateSeconds = 20
 /** The same for the check. A time would make the seeds depend on the machine. */
 const simulateSeeds = 10
+/** In place of the gate's two minutes: a long test may share two cores with three other steps. It is there to end a hang. */
+const testTimeoutMs = 20 * 60_000
 
 /** Each seed that the search has found, as the flags of `npm run simulate`. Add it in the commit that fixes its fault. */
 const foundSeeds: readonly string[] = [
@@ -131,7 +133,8 @@ function simulateStep(flags: string, seedFlags: (seed: number) => string): Step 
 }
 
 function testStep(name: string, args: readonly string[]): Step {
-  const withSeed = (seed: number) => ['ROOKERY_REQUIRE_PEERS=1', `ROOKERY_FIRST_SEED=${seed}`, ...args]
+  const patience = `--testTimeout=${testTimeoutMs}`
+  const withSeed = (seed: number) => ['ROOKERY_REQUIRE_PEERS=1', `ROOKERY_FIRST_SEED=${seed}`, patience, ...args]
   return {
     name,
     avoids: name.includes('/client-faults.') ? /^test\/system\/deploy/ : undefined,
