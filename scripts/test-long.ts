@@ -3,8 +3,8 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { type JobName, jobNames, jobOf } from '../test/support/long-run/jobs.ts'
-import { type LongRunOptions, readResults, runLong } from '../test/support/long-run/run.ts'
-import { sourcesHash } from '../test/support/long-run/sources.ts'
+import { type LongRunOptions, readResults, resultOf, runLong } from '../test/support/long-run/run.ts'
+import { readSources } from '../test/support/long-run/sources.ts'
 import { checkSteps, explorations, requiredSteps, searchSteps, sweepSteps } from '../test/support/long-run/steps.ts'
 
 const usage = `npm run test:long -- --check [JOB...] [--resume]
@@ -54,7 +54,7 @@ function run(): ReturnType<typeof runLong> {
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupted.abort())
   return runLong({
     ...plan(),
-    sources: () => sourcesHash(root),
+    sources: () => readSources(root),
     isOnce: once,
     budgetMs: minutes * 60_000,
     resume,
@@ -74,12 +74,13 @@ function plan(): Pick<LongRunOptions, 'required' | 'explorations' | 'seed' | 'st
 
 /** A job's time is the sum of its steps, of which several run at once. */
 function printStatus(): { failed: number; left: number } {
-  const results = readResults(join(directory, checkFile), sourcesHash(root))
+  const results = readResults(join(directory, checkFile))
+  const sources = readSources(root)
   const byJob = Map.groupBy(checkSteps(), jobOf)
   const totals = { failed: 0, left: 0 }
   for (const name of jobNames) {
     const steps = byJob.get(name) ?? []
-    const known = steps.flatMap((step) => results[step.name] ?? [])
+    const known = steps.flatMap((step) => resultOf(step, results, sources) ?? [])
     const failed = known.filter(({ replay }) => replay !== undefined).length
     const left = steps.length - known.length
     const seconds = known.reduce((sum, each) => sum + each.seconds, 0)

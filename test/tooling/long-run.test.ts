@@ -1,7 +1,9 @@
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { execFileSync } from 'node:child_process'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type LongRunOptions, runLong, type Step } from '../support/long-run/run.ts'
+import { readSources } from '../support/long-run/sources.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 /** Steps that record their seeds. One whose name begins with `bad` fails until the directory has the file `mended`. */
@@ -20,7 +22,7 @@ function runsIn(directory: string) {
     runLong({
       required: required.map(step),
       explorations: explorations.map(step),
-      sources: () => 'first',
+      sources: () => () => 'first',
       stateFile: 'state.json',
       isOnce: false,
       budgetMs: 60_000,
@@ -89,14 +91,40 @@ test('a pass counts only for its sources, and a failure keeps its seed for the n
   const { started, run } = runsIn(folder.path)
   await run(['good', 'bad'], [])
   await writeFile(join(folder.path, 'mended'), '')
-  expect(await run(['good', 'bad'], [], { resume: true, sources: () => 'second' })).toEqual({ failed: 0, left: 0 })
+  expect(await run(['good', 'bad'], [], { resume: true, sources: () => () => 'second' })).toEqual({
+    failed: 0,
+    left: 0,
+  })
   expect(started.slice(2)).toEqual([['good', expect.any(Number)], started[1]])
+})
+
+test.for([
+  ['test/a.test.ts', ['a']],
+  ['test/support.ts', ['a', 'b', 'simulation']],
+  ['src/main.ts', ['a', 'b', 'simulation']],
+  ['vitest.config.ts', ['a', 'b', 'simulation']],
+  ['README.md', []],
+] as const)('after a change of %s, a resumed run repeats %j', async ([changed, expected]) => {
+  await using folder = await temporaryFolder()
+  const { lines, run } = runsIn(join(folder.path, 'results'))
+  execFileSync('git', ['init', '--quiet', folder.path])
+  for (const name of ['src', 'test']) await mkdir(join(folder.path, name))
+  for (const path of ['test/a.test.ts', 'test/b.test.ts', changed]) await writeFile(join(folder.path, path), 'before')
+  const step = (name: string, ...testFiles: string[]) => ({ name, testFiles, command: () => ['true'] })
+  const required = [step('a', 'test/a.test.ts'), step('b', 'test/b.test.ts'), step('simulation')]
+  const options = { required, resume: true, sources: () => readSources(folder.path) }
+  await run([], [], options)
+
+  lines.length = 0
+  await writeFile(join(folder.path, changed), 'after')
+  expect(await run([], [], options)).toEqual({ failed: 0, left: 0 })
+  expect(lines.flatMap((line) => /^passed in \d+ s: (.*)/.exec(line)?.[1] ?? [])).toEqual(expected)
 })
 
 test('a step during which the sources have changed is still left', async () => {
   await using folder = await temporaryFolder()
   const { started, run } = runsIn(folder.path)
-  const sources = () => (started.length === 0 ? 'first' : 'second')
+  const sources = () => () => (started.length === 0 ? 'first' : 'second')
   expect(await run(['a', 'b'], [], { sources })).toEqual({ failed: 0, left: 1 })
 })
 

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Sources } from './sources.ts'
 
 const root = join(import.meta.dirname, '../../..')
 /** A step that takes longer hangs. The careless years take 45 minutes alone, and may get half a core. */
@@ -13,6 +14,8 @@ export const maxStepMs = 120 * 60_000
 
 export interface Step {
   readonly name: string
+  /** The test files that it runs, as paths from the root. A change of any other test file keeps its pass. */
+  readonly testFiles?: readonly string[]
   /** The names of the steps that must not run at the same time, because they would leave this one too little processor time. */
   readonly avoids?: RegExp | undefined
   /** The program and its arguments. The step may use the seeds from `seed` on, at most one for each millisecond that it runs. */
@@ -30,8 +33,8 @@ export interface LongRunOptions {
   readonly isOnce: boolean
   /** The seed of every step. Without it, each gets one that no earlier run had. */
   readonly seed?: number | undefined
-  /** Identifies the present sources and tests. */
-  readonly sources: () => string
+  /** Reads the present sources and tests. */
+  readonly sources: () => Sources
   /** The name of the file with the results, in `directory`. */
   readonly stateFile: string
   readonly budgetMs: number
@@ -53,12 +56,17 @@ interface Result {
   readonly replay?: string
 }
 
-/** The saved results by step, without the passes of other sources. */
-export function readResults(statePath: string, sources: string): Record<string, Result> {
-  const saved: Record<string, Result> = existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : {}
-  return Object.fromEntries(
-    Object.entries(saved).filter(([, each]) => each.sources === sources || each.replay !== undefined),
-  )
+type Results = Record<string, Result>
+
+/** The saved results, by the name of the step. */
+export function readResults(statePath: string): Results {
+  return existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : {}
+}
+
+/** The step's failure, or its pass on these sources. */
+export function resultOf(step: Step, results: Results, sources: Sources): Result | undefined {
+  const result = results[step.name]
+  return result?.replay !== undefined || result?.sources === sources(step) ? result : undefined
 }
 
 /** Returns the numbers of steps that failed, and that have not run. */
@@ -67,10 +75,11 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
   const statePath = join(directory, options.stateFile)
   const steps = [...required, ...explorations]
   // The results of other steps stay, because the jobs of the check run one by one.
-  const results = readResults(statePath, options.sources())
+  const results = readResults(statePath)
   if (!options.resume) for (const { name } of steps) delete results[name]
   const hasFailed = ({ name }: Step) => results[name]?.replay !== undefined
-  const isDue = (step: Step) => results[step.name] === undefined || hasFailed(step)
+  const atStart = options.sources()
+  const isDue = (step: Step) => resultOf(step, results, atStart) === undefined || hasFailed(step)
   const repeated = options.isOnce ? [] : explorations
   const queue = [...steps.filter(isDue), ...repeated.filter((step) => !isDue(step))]
   const endMs = performance.now() + options.budgetMs
@@ -92,13 +101,13 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
       // The clock gives seeds that no earlier run had, on any machine.
       const seed = options.seed ?? (hasFailed(step) ? results[step.name]!.seed : Date.now())
       const outputPath = join(directory, `${step.name.replace(/\W+/g, '-')}-${seed}.log`)
-      const [startMs, before] = [performance.now(), options.sources()]
+      const [startMs, before] = [performance.now(), options.sources()(step)]
       const run = execute(step.command(seed), outputPath, signal).finally(() => running.delete(step))
       running.set(step, run)
       const hasPassed = await run
       if (signal.aborted) return
       const seconds = Math.round((performance.now() - startMs) / 1000)
-      const result = { sources: options.sources() === before ? before : null, seed, seconds }
+      const result = { sources: options.sources()(step) === before ? before : null, seed, seconds }
       print(`${hasPassed ? 'passed' : 'FAILED'} in ${seconds} s: ${step.name}`)
       if (hasPassed) {
         results[step.name] = result
@@ -114,8 +123,8 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
   }
   await Promise.all(Array.from({ length: options.jobs }, work))
 
-  const sources = options.sources()
-  const done = steps.filter((step) => results[step.name]?.sources === sources || hasFailed(step))
+  const atEnd = options.sources()
+  const done = steps.filter((step) => resultOf(step, results, atEnd) !== undefined)
   const failed = done.filter(hasFailed)
   const left = steps.length - done.length
   for (const { name } of failed) print(`FAILED: ${name}\n  ${results[name]!.replay}`)

@@ -137,6 +137,7 @@ function testStep(name: string, args: readonly string[]): Step {
   const withSeed = (seed: number) => ['ROOKERY_REQUIRE_PEERS=1', `ROOKERY_FIRST_SEED=${seed}`, patience, ...args]
   return {
     name,
+    testFiles: args.filter((arg) => arg.endsWith('.test.ts')),
     avoids: name.includes('/client-faults.') ? /^test\/system\/deploy/ : undefined,
     command: (seed) => [process.execPath, 'scripts/test.ts', '--maxWorkers=1', ...withSeed(seed)],
     replay: (seed) => `npm test -- ${withSeed(seed).join(' ')}`,
