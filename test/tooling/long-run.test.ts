@@ -110,7 +110,12 @@ test.for([
   execFileSync('git', ['init', '--quiet', folder.path])
   for (const name of ['src', 'test']) await mkdir(join(folder.path, name))
   for (const path of ['test/a.test.ts', 'test/b.test.ts', changed]) await writeFile(join(folder.path, path), 'before')
-  const step = (name: string, ...testFiles: string[]) => ({ name, testFiles, command: () => ['true'] })
+  const step = (name: string, ...testFiles: string[]): Step => ({
+    name,
+    testFiles,
+    command: () => ['true'],
+    replay: () => '',
+  })
   const required = [step('a', 'test/a.test.ts'), step('b', 'test/b.test.ts'), step('simulation')]
   const options = { required, resume: true, sources: () => readSources(folder.path) }
   await run([], [], options)
