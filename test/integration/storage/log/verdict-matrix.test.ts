@@ -1,4 +1,5 @@
 /** Each fault of a file, in each kind of topic, is shown to every program that judges files. They must agree. */
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -145,8 +146,9 @@ describe.each(Object.keys(topics) as Topic[])('in a %s topic, all programs agree
 
 /** `prices-0` has a closed segment of two batches, and an active one. */
 describe.each(dataFixtureNames())('in the saved data directory %s, the programs find', (fixture) => {
-  // These two were saved after a kill. In a cluster, recovery also reads the end of the segment before the active one.
-  const wasKilled = fixture === 'journal' || fixture === 'integrity'
+  const source = join(dataFixturesFolder, fixture, 'a')
+  // After a kill, recovery in a cluster also reads the end of the segment before the active one.
+  const wasKilled = !existsSync(join(source, '.kafka_cleanshutdown'))
   const tags = wasKilled || fixture === '0.1.0' ? [] : ['long']
   test.each<[string, (machine: Machine) => void, Verdicts]>([
     ['no fault', () => {}, ['serves', 'serves', '', 'ok']],
@@ -165,7 +167,7 @@ describe.each(dataFixtureNames())('in the saved data directory %s, the programs 
     ],
   ])('%s', { tags }, async (_, harm, verdicts) => {
     const machine = new Machine('prices')
-    await machine.copyIn(join(dataFixturesFolder, fixture, 'a'))
+    await machine.copyIn(source)
     harm(machine)
     // A directory that an earlier release has left in a crash is in doubt as a whole.
     const found = (await machine.verdicts()).map((each) => (each === 'doubt' ? 'serves' : each))
