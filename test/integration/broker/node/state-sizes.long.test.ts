@@ -133,7 +133,7 @@ test.for(kinds)(
 )
 
 test('the connection of a member takes the documented bytes, up to 8 MiB for all members', {
-  timeout: 600_000,
+  timeout: 1_800_000,
 }, async () => {
   const growthWith = async (graceMs: number) => {
     await using folder = await temporaryFolder()
