@@ -19,6 +19,14 @@ async function sessionHeaders() {
   return { cookie: headers.cookie!, 'x-rookery-session': headers['x-rookery-session']! }
 }
 
+/** The check runs the long cases without the others, so they can't go on where an earlier case has ended. */
+async function openWithNewSession(route: string): Promise<void> {
+  await page.goto('about:blank')
+  await page.context().clearCookies()
+  await page.goto(`${url}#/${route}`)
+  await signIn(password)
+}
+
 describeWithPeer('chromium', 'signing in to the console in a browser', () => {
   useBrowser()
   beforeAll(async () => {
@@ -74,7 +82,7 @@ describeWithPeer('chromium', 'signing in to the console in a browser', () => {
   })
 
   test('the dialog of an ACL says that its user is unknown, and not that it applies', { tags: 'long' }, async () => {
-    await button('Close').click()
+    await openWithNewSession('acls')
     await button('New ACL').click()
     await field('User').fill('Admin')
     await field('Name').fill('orders')
@@ -100,6 +108,7 @@ describeWithPeer('chromium', 'signing in to the console in a browser', () => {
   })
 
   test('a session ends by itself after 12 hours', { tags: 'long' }, async () => {
+    await openWithNewSession('topics')
     await button('Sign out').click()
     {
       // Only the session's start is moved back, so that the broker's own time goes on as usual.
