@@ -126,7 +126,10 @@ test.each(seedsOf(seriesLength(4, 40)))(
           left.filter(({ timestamp }) => query.from === undefined && timestamp > (time ?? Number.POSITIVE_INFINITY))
         expect(newerThan(reachedTimestamp), `${label} claims a time that it has not searched`).toEqual([])
         const isShown = ({ partition }: Written) => records.some((record) => record.partition === partition)
-        const hidden = newerThan(records[pageSize - 1]?.timestamp).filter((record) => !isShown(record))
+        // A step may be longer than a page. The record at the page's end may then be a replay that newer ones follow.
+        const fromPageEnd = records.slice(pageSize - 1).map(({ timestamp }) => timestamp)
+        const pageEndMs = fromPageEnd.length === 0 ? undefined : Math.max(...fromPageEnd)
+        const hidden = newerThan(pageEndMs).filter((record) => !isShown(record))
         expect(hidden, `${label} leaves out a partition with newer messages`).toEqual([])
         rest = answer.rest
       } while (rest.length > 0)
