@@ -22,8 +22,9 @@ for (const name of readdirSync('dist/types', { recursive: true })) {
 writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n')
 writeFileSync('dist/index.cjs', "module.exports = require('./chunks/index.cjs')\n")
 for (const name of ['index', 'client', 'queue']) {
-  // The references bring Buffer and AsyncDisposable, whatever `types` and `lib` of the user's project say.
+  // The references bring Buffer, AsyncDisposable and PromiseWithResolvers, whatever the user's `types` and `lib` say.
   const entry = `/// <reference types="node" />
+/// <reference lib="es2024.promise" />
 /// <reference lib="esnext.disposable" />
 export * from './types/${name}.js'
 `
