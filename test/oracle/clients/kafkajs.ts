@@ -1,4 +1,4 @@
-import kafkajs, { type IHeaders } from 'kafkajs'
+import kafkajs, { type Message } from 'kafkajs'
 import { until } from '../../support/condition.ts'
 import type { Transcript } from './transcript.ts'
 
@@ -58,7 +58,7 @@ export class KafkajsRun implements AsyncDisposable {
   }
 
   async produce(
-    messages: readonly { key?: string | null; value: string | Buffer | null; timestamp?: string; headers?: IHeaders }[],
+    messages: readonly Message[],
     options: { acks?: number; compression?: number; idempotent?: boolean; topic?: string } = {},
   ): Promise<unknown> {
     const { idempotent = false, topic = this.topic, ...rest } = options
@@ -189,6 +189,8 @@ export const kafkajsScripts: Readonly<Record<string, KafkajsScript>> = {
     const groupId = `${topic}-group`
     await run.create(2)
     await run.fill(5)
+    // In a partition that is still empty, Rookery gives the group the offset 0 on purpose. See docs/reference/groups.md.
+    await run.produce([{ partition: 1, value: 'other' }])
     const offsets = (resolveOffsets = false) => admin.fetchOffsets({ groupId, topics: [topic], resolveOffsets })
     await run.attempt('offsets of no group', () => offsets())
     await run.attempt('set', () => admin.setOffsets({ groupId, topic, partitions: [{ partition: 0, offset: '3' }] }))
@@ -201,7 +203,7 @@ export const kafkajsScripts: Readonly<Record<string, KafkajsScript>> = {
     let read = 0
     await consumer.subscribe({ topic, fromBeginning: true })
     await consumer.run({ eachMessage: async () => void read++ })
-    await until(() => read === 5, 'all records are read')
+    await until(() => read === 6, 'all records are read')
     await run.attempt('describe', async () => {
       const { groups } = await admin.describeGroups([groupId])
       return groups.map(({ protocol, protocolType, state, members }) => [
