@@ -55,7 +55,12 @@ export const otherManagers: readonly PackageManager[] = [
     name: 'yarn-4',
     needsGitHost: true,
     tool: { spec: '@yarnpkg/cli-dist@4.18.1', program: '@yarnpkg/cli-dist/bin/yarn.js' },
-    env: (registry) => ({ YARN_NPM_REGISTRY_SERVER: registry, YARN_ENABLE_TELEMETRY: '0' }),
+    env: (registry) => ({
+      YARN_NPM_REGISTRY_SERVER: registry,
+      YARN_ENABLE_TELEMETRY: '0',
+      // Yarn refuses versions of the last day. A published Rookery waits out that day too, and its dependencies are older.
+      YARN_NPM_MINIMAL_AGE_GATE: '0',
+    }),
     files: (source) => ({
       '.yarnrc.yml': isGit(source) ? `approvedGitRepositories: ["${source.slice('git+'.length)}"]\n` : '',
     }),
