@@ -28,12 +28,19 @@ export function heapUse(): number {
   return old.reduce((sum, space) => sum + space.space_used_size, 0) / oldGenerationBytes(processFacts())
 }
 
+/** The size of this thread's old generation. A thread that it starts gets the same. */
+export function oldGenerationMb(): number {
+  return oldGenerationBytes(processFacts()) / mebibyte
+}
+
 function processFacts(): ProcessFacts {
+  const { resourceLimits } = process.getBuiltinModule('node:worker_threads')
   return {
     options: [process.env.NODE_OPTIONS ?? '', ...process.execArgv].join(' '),
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-    workerOldMb: process.getBuiltinModule('node:worker_threads').resourceLimits?.maxOldGenerationSizeMb,
+    workerOldMb: resourceLimits?.maxOldGenerationSizeMb,
+    workerYoungMb: resourceLimits?.maxYoungGenerationSizeMb,
   }
 }
 
@@ -43,8 +50,9 @@ interface ProcessFacts {
   readonly heapLimitBytes: number
   /** The memory of the machine or container. */
   readonly memoryBytes: number
-  /** The limit of the worker thread, if a program has embedded the broker in one. Node's options override it. */
+  /** The limits of a worker thread. Node's options override them, also if the worker's `execArgv` lacks those. */
   readonly workerOldMb?: number | undefined
+  readonly workerYoungMb?: number | undefined
 }
 
 export function memoryLimitsOf(facts: ProcessFacts): MemoryLimits {
@@ -52,7 +60,8 @@ export function memoryLimitsOf(facts: ProcessFacts): MemoryLimits {
 }
 
 /** V8 reports only the sum of both generations, so the split has to be derived from the options. */
-function oldGenerationBytes({ options, heapLimitBytes, memoryBytes, workerOldMb }: ProcessFacts): number {
+function oldGenerationBytes(facts: ProcessFacts): number {
+  const { options, heapLimitBytes, memoryBytes, workerOldMb, workerYoungMb = 0 } = facts
   const given = (name: string) => {
     const pattern = new RegExp(`--${name.replaceAll('-', '[-_]')}[= ]+"?([\\d.]+)`, 'g')
     return Number([...options.matchAll(pattern)].at(-1)?.[1] ?? 0)
@@ -66,7 +75,7 @@ function oldGenerationBytes({ options, heapLimitBytes, memoryBytes, workerOldMb 
   const usualYoungBytes =
     given('max-heap-size') > 0
       ? Math.min(maxYoungBytes, maxYoungShare * heapLimitBytes)
-      : youngBytesOf(Math.min(maxSemiSpaceMb, (semiSpaceShare * memoryBytes) / mebibyte))
+      : workerYoungMb * mebibyte || youngBytesOf(Math.min(maxSemiSpaceMb, (semiSpaceShare * memoryBytes) / mebibyte))
   const oldBytes = heapLimitBytes - (givenYoungBytes || usualYoungBytes)
   return Math.min(oldBytes, (workerOldMb || Number.POSITIVE_INFINITY) * mebibyte)
 }

@@ -5,6 +5,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { errorOf } from '../../../base/index.ts'
 import type { GroupProgram, GroupThread, Socket, ThreadGroups, ThreadProgram, Threads } from '../../ports.ts'
 import { lockedPaths } from '../disk/locked-paths.ts'
+import { oldGenerationMb } from '../memory-limits.ts'
 import { tcpSocket } from '../network/tcp.ts'
 import { moduleExtension } from './module-extension.ts'
 import type { SocketMessage, ThreadStart } from './worker-messages.ts'
@@ -44,8 +45,12 @@ function startThread<Input>(
   const worker = new Worker(new URL(`./thread-main${moduleExtension}`, import.meta.url), {
     execArgv: preloads(process.execArgv),
     name: group === undefined ? name : `${name}-${group.index}`,
-    // V8 would double the space for young objects again and again, over hours, up to 128 MB.
-    resourceLimits: { maxYoungGenerationSizeMb: group === undefined ? 24 : 48 },
+    resourceLimits: {
+      // V8 would double the space for young objects again and again, over hours, up to 128 MB.
+      maxYoungGenerationSizeMb: group === undefined ? 24 : 48,
+      // Every thread must be able to hold the state that this one admits, and it can't see the heap's options.
+      maxOldGenerationSizeMb: oldGenerationMb(),
+    },
     workerData: { module, name, input, compileCache, lockedPaths: lockedPaths(), group } satisfies ThreadStart,
     transferList: group?.ports.filter((port) => port !== undefined) ?? [],
   })
