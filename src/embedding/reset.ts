@@ -208,7 +208,6 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
     groups.forget()
     share.forgetAll()
     await Promise.all(opened)
-    for (const replicas of managers.values()) await replicas.whenOpened()
   })
   await Promise.all(emptying)
   if (retierings.length > 0) await alter(admin, retierings).then(whenKnownToAll)

@@ -15,6 +15,7 @@ export class BackgroundWork {
   readonly #waiting = new Deque<() => void>()
   #underWay = 0
   #isScheduled: boolean = false
+  #idle: PromiseWithResolvers<void> | undefined
 
   constructor(clock: Clock, timers: Timers) {
     this.#pacer = new Pacer({ clock, timers }, stretchMs)
@@ -22,8 +23,7 @@ export class BackgroundWork {
 
   /** `job` begins after all that were added before it. Settles as it does. */
   add(job: () => Promise<void>): Promise<void> {
-    const isIdle = this.#underWay === 0 && this.#waiting.length === 0
-    if (isIdle) this.#pacer.beginStretch()
+    if (this.#isIdle) this.#pacer.beginStretch()
     return new Promise((resolve, reject) => {
       this.#waiting.pushBack(() => {
         this.#underWay++
@@ -35,9 +35,23 @@ export class BackgroundWork {
     })
   }
 
+  /** Resolves when no job runs or waits, whether they succeed or fail. */
+  async whenIdle(): Promise<void> {
+    if (this.#isIdle) return
+    this.#idle ??= Promise.withResolvers()
+    await this.#idle.promise
+  }
+
+  get #isIdle(): boolean {
+    return this.#underWay === 0 && this.#waiting.length === 0
+  }
+
   #ended(): void {
     this.#underWay--
-    if (!this.#isScheduled) this.#begin()
+    if (this.#isIdle) {
+      this.#idle?.resolve()
+      this.#idle = undefined
+    } else if (!this.#isScheduled) this.#begin()
   }
 
   /** Begins the jobs that fit into this time slice, and plans the next slice for a later turn of the event loop. */

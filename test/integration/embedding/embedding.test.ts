@@ -351,15 +351,37 @@ test('a reset is still there after a restart', async () => {
   expect((await second.records('orders')).map(({ offset, valueText }) => [offset, valueText])).toEqual([[0, 'b']])
 })
 
-test('a reset leaves no files of the logs that it has emptied or deleted', async () => {
-  const folder = await temporaryFolder()
-  open.push(() => folder[Symbol.asyncDispose]())
-  const broker = await started({ storage: folder.path, topics: ['orders'] })
-  for (const topic of ['orders', 'other']) await broker.produce(topic, { value: 'a' })
-  const logs = () => readdirSync(folder.path).filter((name) => /^(orders|other)-/.test(name))
-  expect(logs()).toHaveLength(2)
-  await broker.reset()
-  expect(logs()).toEqual([])
+describe('a reset leaves no files of a log that it has', () => {
+  async function withRecord(topics: string[]) {
+    const folder = await temporaryFolder()
+    open.push(() => folder[Symbol.asyncDispose]())
+    const broker = await started({ storage: folder.path, topics })
+    await broker.produce('orders', { value: 'a' })
+    const logs = () => readdirSync(folder.path).filter((name) => name.startsWith('orders-'))
+    expect(logs()).toEqual(['orders-0'])
+    return { broker, logs }
+  }
+
+  test.each([
+    ['emptied', ['orders']],
+    ['deleted', []],
+    ['deleted while it emptied another', ['other']],
+  ])('%s', async (_what, topics) => {
+    const { broker, logs } = await withRecord(topics)
+    await broker.reset()
+    expect(logs()).toEqual([])
+  })
+
+  test('replaced, because its topic had got more partitions', async () => {
+    const { broker, logs } = await withRecord(['orders'])
+    const client = await connected(broker)
+    const topics = [{ name: 'orders', count: 2, assignments: null }]
+    const { results } = await client.request(apis.CreatePartitions, 3, { topics, ...inTime, validateOnly: false })
+    expect(results).toMatchObject([{ errorCode: 0 }])
+    await broker.produce('orders', { value: 'b', partition: 1 })
+    await broker.reset()
+    expect(logs()).toEqual([])
+  })
 })
 
 test('a reset that comes with a stop or after it leaves the data alone', async () => {

@@ -52,3 +52,20 @@ test('a job that fails is its own trouble', async () => {
   await expect(work.add(() => Promise.reject(new Error('no')))).rejects.toThrow('no')
   await expect(work.add(async () => undefined)).resolves.toBeUndefined()
 })
+
+test('it is idle only when the jobs that still wait for their turn have ended too', async () => {
+  const { work, ends, add, nextTurn } = setUp()
+  await work.whenIdle()
+  for (let job = 0; job < 4; job++) void add(job)
+  let isIdle = false
+  void work.whenIdle().then(() => {
+    isIdle = true
+  })
+  for (const end of ends.splice(0)) end()
+  await turn()
+  expect(isIdle).toBe(false)
+  nextTurn()
+  ends[0]!()
+  await turn()
+  expect(isIdle).toBe(true)
+})
