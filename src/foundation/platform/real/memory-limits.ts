@@ -28,7 +28,7 @@ export function heapUse(): number {
   return old.reduce((sum, space) => sum + space.space_used_size, 0) / oldGenerationBytes(processFacts())
 }
 
-/** The size of this thread's old generation. A thread that it starts gets the same. */
+/** The size of this thread's old generation. The control thread and the data threads get that of the main thread. */
 export function oldGenerationMb(): number {
   return oldGenerationBytes(processFacts()) / mebibyte
 }
