@@ -74,6 +74,13 @@ const slowestFile =
  */
 const sweepFile = /\/planted-bugs\/|\/limits\/(?:fixes|requests|http|batches-in-\w+)\.long\.|\/bench-cloud\.long\./
 
+/** These judge how long a cluster pauses or recovers, and fail if the steps on the right take most of the processor. */
+const avoidedBy: Readonly<Record<string, RegExp>> = {
+  'test/system/client-faults.long.test.ts': /^test\/system\/deploy/,
+  'test/system/deploy-changes.long.test.ts': /^test\/system\/deploy/,
+  'test/jepsen/readme.long.test.ts': /^test\/(?:jepsen|system)\//,
+}
+
 /** The tests that the gate leaves out. */
 export function requiredSteps(): Step[] {
   const whole = new Set([...longFiles, ...seededFiles])
@@ -138,7 +145,7 @@ function testStep(name: string, args: readonly string[]): Step {
   return {
     name,
     testFiles: args.filter((arg) => arg.endsWith('.test.ts')),
-    avoids: name.includes('/client-faults.') ? /^test\/system\/deploy/ : undefined,
+    avoids: avoidedBy[name],
     command: (seed) => [process.execPath, 'scripts/test.ts', '--maxWorkers=1', ...withSeed(seed)],
     replay: (seed) => `npm test -- ${withSeed(seed).join(' ')}`,
   }
