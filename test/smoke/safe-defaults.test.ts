@@ -8,8 +8,16 @@ import { Clients } from './clients.ts'
 
 const dayMs = 86_400_000
 
+/** The manual clock stops at each check, and at the default intervals a year has hundreds of thousands. */
+const dailyChecks = {
+  'log.retention.check.interval.ms': dayMs,
+  'offsets.retention.check.interval.ms': dayMs,
+  'producer.id.expiration.check.interval.ms': dayMs,
+  'transaction.remove.expired.transaction.cleanup.interval.ms': dayMs,
+}
+
 async function withOffsets() {
-  const broker = await startBroker({ topics: ['orders'], clock: 'manual' })
+  const broker = await startBroker({ topics: ['orders'], clock: 'manual', config: dailyChecks })
   const run = (line: string) => rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
   await broker.produce('orders', { value: 'tea' })
   await run('consume orders --group billing --exit')
