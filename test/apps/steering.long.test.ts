@@ -191,8 +191,11 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
     const readers = Object.entries(readersOf(brokers, groupIds, kafkaTools, stack))
     const stored = async (topic = 'orders') => (await cluster.records(topic)).map(({ valueText }) => valueText!)
     const sent: string[] = []
+    // kafkajs drops records when a leader moves, with any broker. The start of the other programs can take so much of the
+    // processor that nodes miss each other, so it begins after them.
+    let writing = writers.filter(([name]) => name !== 'kafkajs')
     const writeRound = () =>
-      writers.map(([name, writer]) => {
+      writing.map(([name, writer]) => {
         const values = Array.from({ length: 5 }, (_, i) => `${name}:${sent.length + i}`)
         sent.push(...values)
         writer.write(values)
@@ -222,6 +225,9 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
 
     await allWrite('the first records')
     await allRead('the first records')
+    writing = writers
+    await allWrite('records of every client')
+    await allRead('records of every client')
     cluster.isolate(victim)
     for (const line of ['making clients refresh their metadata', 'broker is cut off from the cluster']) {
       await writeUntil(line, () => logged.has(line))
