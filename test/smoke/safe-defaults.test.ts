@@ -16,8 +16,8 @@ const dailyChecks = {
   'transaction.remove.expired.transaction.cleanup.interval.ms': dayMs,
 }
 
-async function withOffsets() {
-  const broker = await startBroker({ topics: ['orders'], clock: 'manual', config: dailyChecks })
+async function withOffsets(config = {}) {
+  const broker = await startBroker({ topics: ['orders'], clock: 'manual', config })
   const run = (line: string) => rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
   await broker.produce('orders', { value: 'tea' })
   await run('consume orders --group billing --exit')
@@ -49,7 +49,7 @@ test('the commands neither delete the committed offsets nor let them expire with
 })
 
 test('consume --group asks for --from once the offsets have expired', async () => {
-  await using stage = await withOffsets()
+  await using stage = await withOffsets(dailyChecks)
   await stage.broker.clock.advance(366 * dayMs)
   await stage.broker.produce('orders', { value: 'unread' })
   expect(await stage.run('consume orders --group billing --max 1')).toMatchObject({
