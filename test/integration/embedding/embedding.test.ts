@@ -356,9 +356,10 @@ describe('a reset leaves no files of a log that it has', () => {
     const folder = await temporaryFolder()
     open.push(() => folder[Symbol.asyncDispose]())
     const broker = await started({ storage: folder.path, topics })
-    await broker.produce('orders', { value: 'a' })
-    const logs = () => readdirSync(folder.path).filter((name) => name.startsWith('orders-'))
-    expect(logs()).toEqual(['orders-0'])
+    const written = new Set(['orders', ...topics])
+    for (const topic of written) await broker.produce(topic, { value: 'a' })
+    const logs = () => readdirSync(folder.path).filter((name) => /^(orders|other)-/.test(name))
+    expect(logs().sort()).toEqual([...written].map((topic) => `${topic}-0`))
     return { broker, logs }
   }
 
