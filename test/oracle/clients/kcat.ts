@@ -96,7 +96,6 @@ export const kcatScripts: Readonly<Record<string, KcatScript>> = {
     await run.kcat(['-L', '-t', run.topic])
     await run.kcat(['-L', '-J', '-t', run.topic])
     await run.kcat(['-L', '-J', '-t', `${run.topic}-missing`, '-X', 'allow.auto.create.topics=false'])
-    await run.kcat(['-L', '-t', 'a b'])
   },
 
   'is told what is not there': async (run) => {
@@ -105,7 +104,8 @@ export const kcatScripts: Readonly<Record<string, KcatScript>> = {
     await run.kcat(['-P', '-t', run.topic, '-p', '9', ...quick], 'a')
     await run.kcat(['-C', '-e', '-q', '-t', run.topic, '-p', '9', ...quick.slice(2)])
     await run.kcat(['-C', '-e', '-q', '-t', `${run.topic}-missing`, '-p', '0', ...quick.slice(2)])
-    await run.kcat(['-P', '-t', 'a b', ...quick], 'a')
+    // A producer reports "Local: Unknown topic" instead of the broker's error if the metadata comes before its input.
+    await run.kcat(['-L', '-t', 'a b'])
   },
 
   'is told what is too large': async (run) => {
