@@ -5,7 +5,10 @@ import { costlyInputsNamed, faultsOf } from './costly-inputs.ts'
 import { costlyRequests } from './costly-requests.ts'
 import { costlyFixes } from './fixes.ts'
 
-test('the inputs that once ended or stalled a node are served, or refused at a limit', async () => {
+// About twenty inputs of several seconds each. `faultsOf` finds a stall by processor time, whatever the machine's load.
+test('the inputs that once ended or stalled a node are served, or refused at a limit', {
+  timeout: 600_000,
+}, async () => {
   const titles = [
     ...Object.values(costlyFixes).flatMap(({ inputs }) => inputs),
     'IncrementalAlterConfigs resources: strings that grow in JSON',

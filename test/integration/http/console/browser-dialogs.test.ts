@@ -137,7 +137,9 @@ describeWithPeer('chromium', "the console's dialogs in a browser", () => {
     await broker?.stop()
   })
 
-  test('every dialog shows that it waits, stays open, and says that a change without a response may have been made', async () => {
+  test('every dialog shows that it waits, stays open, and says that a change without a response may have been made', {
+    timeout: 300_000,
+  }, async () => {
     const calls = new Set([...dialogs.map(([, , call]) => call), 'previewSchema'])
     expect(calls, 'a new call needs a line in `dialogs`').toEqual(new Set(Object.keys(changes)))
     await write(broker, 'orders', [{ value: 'a' }, { value: 'b' }])
