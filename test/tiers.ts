@@ -46,6 +46,8 @@ const touchesProcess = [
   /\bcreateHook\b/,
   // Most warnings are given once in a process.
   /\bemitWarning\b/,
+  // V8 keeps slower code once a method of Map has been replaced.
+  /\bMap\.prototype\b/,
 ]
 
 /**

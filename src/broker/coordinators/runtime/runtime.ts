@@ -22,7 +22,7 @@
  * A task, such as sending a transaction's markers, starts only when its records are committed. After a change of leaders, the
  * new machine derives the unfinished tasks from its state.
  */
-import { assert, type LeaderEpoch, messageOf, unreachable } from '../../../foundation/base/index.ts'
+import { assert, type LeaderEpoch, messageOf, nameKeyOf, unreachable } from '../../../foundation/base/index.ts'
 import {
   type Clock,
   type HeapBudget,
@@ -235,7 +235,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
       for (const watch of shard.markerWatches) watch.sawMarker ||= watch.producerId === producerId
       this.#awaitCommit(
         shard,
-        new Set(shard.machine.transactional?.end(producerId, result)),
+        [...(shard.machine.transactional?.end(producerId, result) ?? [])],
         outcome,
         appended.committed,
       )
@@ -287,7 +287,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     if (isChange(outcome)) this.#options.onChange?.()
     const { responses = [], tasks = [] } = outcome
     if (responses.length === 0 && tasks.length === 0) return
-    const seen = key === null ? shard.lastWrite : shard.lastWriteOf.get(key)
+    const seen = key === null ? shard.lastWrite : shard.lastWriteOf.get(nameKeyOf(key))
     if (seen === undefined) {
       this.#deliver(shard, outcome)
       return
@@ -327,17 +327,18 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     }
     for (const record of records) shard.replay(record, producer?.producerId)
     this.#changeTimers(shard, outcome.timers)
-    const keys = new Set(records.map((record) => shard.machine.keyOf(record)))
-    this.#awaitCommit(shard, keys, outcome, appended.committed)
+    const ids = records.map((record) => shard.machine.keyOf(record))
+    this.#awaitCommit(shard, ids, outcome, appended.committed)
     this.#options.onWritten?.(records, shard.partition.partition)
   }
 
   #awaitCommit(
     shard: Shard<M, R, E, K>,
-    keys: ReadonlySet<string>,
+    ids: readonly string[],
     { responses = [], tasks = [] }: Outcome<R, E, K>,
     committed: Promise<'committed' | StoreFailure>,
   ): void {
+    const keys = new Set(ids.map(nameKeyOf))
     const write: PendingWrite<K> = { keys, responses: [...responses], tasks, deadline: undefined }
     write.deadline = this.#writeDeadline(shard, write)
     shard.addPending(write)

@@ -34,6 +34,7 @@ export interface Waiter {
 
 /** An append that the high watermark has not passed yet. */
 export interface PendingWrite<K> {
+  /** Its keys in `lastWriteOf`. */
   readonly keys: ReadonlySet<string>
   /** Given when it is committed: its own responses, then those of requests that saw its records. */
   responses: TicketResponse[]
@@ -55,7 +56,7 @@ export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadersh
   phase: 'loading' | 'active' | 'closed' = 'loading'
   /** In order of their offsets. */
   readonly pending = new Set<PendingWrite<K>>()
-  /** The last pending write about a key. */
+  /** The last pending write about a group or transactional id, by its `nameKeyOf`. */
   readonly lastWriteOf = new Map<string, PendingWrite<K>>()
   lastWrite: PendingWrite<K> | undefined
   readonly timers = new Map<string, Timer>()
