@@ -46,12 +46,7 @@ export async function run({ rows = '', full: isFull, results }: Context): Promis
   if (failures.length + laterFailures.length > 0) throw new Error([...failures, ...laterFailures].join('\n'))
 }
 
-const warmNodes = new WeakSet<CostlyNode>()
-
 async function longestTurnMs(node: CostlyNode, input: CostlyInput): Promise<number> {
-  // A reading starts the next measurement, and the first one has the node's start.
-  if (!warmNodes.has(node)) await readHeap(node.process)
-  warmNodes.add(node)
   await node.withstand(input)
   return (await readHeap(node.process)).turnMs
 }

@@ -11,7 +11,7 @@ import { produceBatch } from '../../../support/clients/producing.ts'
 import * as state from '../../../support/clients/state-makers.ts'
 import { BrokerProcess, type Settings } from '../../../support/processes/broker-process.ts'
 import { freePorts } from '../../../support/processes/free-ports.ts'
-import { heapProbeOptions } from '../../../support/processes/heap-probe.ts'
+import { heapProbeOptions, readHeap } from '../../../support/processes/heap-probe.ts'
 import { stateSettings } from '../../../support/processes/measured-broker.ts'
 import { rookeryMain } from '../../../support/processes/programs.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
@@ -56,6 +56,8 @@ export class CostlyNode implements AsyncDisposable {
       await node.process.whenServing()
       node.client = await connect(node.process.bootstrapServers, 100_000)
       await node.#fill()
+      // A reading starts the next measurement. Otherwise the node's start would count as a turn of the first input.
+      await readHeap(node.process)
       return node
     } catch (error) {
       await node[Symbol.asyncDispose]()

@@ -26,7 +26,6 @@ test.each(Object.keys(costlyFixes))('the costly inputs find the fault of %s', { 
 async function longestTurnMs(input: CostlyInput, options: CostlyNodeOptions): Promise<number> {
   let turnMs = Number.NaN
   const failures = await failuresOf([input], options, async (node) => {
-    await readHeap(node.process) // leaves the node's start out
     await node.withstand(input)
     turnMs = (await readHeap(node.process)).turnMs
   })
