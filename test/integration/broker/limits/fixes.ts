@@ -91,7 +91,7 @@ export const costlyFixes: Readonly<Record<string, Fix>> = {
     edits: [
       { file: 'src/foundation/base/json-key.ts', text: 'maxNameLength = 16_000', without: 'maxNameLength = 1e9' },
     ],
-    inputs: ['Metadata topics: the longest strings in ASCII'],
+    inputs: ['ListOffsets topics: the longest strings in ASCII'],
     failure: 'slower',
   },
   'long-keys': {
